@@ -84,10 +84,11 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		AuthorizeGroup: groups.AuthorizeFreeze,
 	}
 	handlers := adminHandlers{
-		Audit:    audit,
-		Status:   b.newStatusAPI(),
-		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.CommitLatencies},
-		Views:    &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
+		Audit:  audit,
+		Status: b.newStatusAPI(),
+		Activity: &statusapi.Activity{Operations: b.store.CountOperationsPerMinute,
+			Commits: b.agentMetrics.CommitLatencies},
+		Views: &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
 			Bridge:          b.cfg.Name,
 			AgentsAddress:   b.trust.AgentsAddress(),
@@ -128,7 +129,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		FreezeControl: freezeAPI,
 		Groups:        groups,
 		Receipts: &operationsapi.Receipts{
-			Changes: b.store.Mutations,
+			Changes: b.store.MutatingOperations,
 			Key: func(ctx context.Context) (ed25519.PrivateKey, error) {
 				return identity.ReceiptKey(ctx, b.store, b.keyring)
 			},

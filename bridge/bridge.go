@@ -81,7 +81,7 @@ type Bridge struct {
 	sessions   *session.Service
 	plugin     *plugin.Server
 	// pluginCallers records the plugins that call the plugin endpoint.
-	pluginCallers *plugin.Callers
+	pluginCallers *plugin.CallTracker
 	admin         *admin.Server
 	metrics       *prometheus.Registry
 	// agentMetrics holds the metrics that agents have sent.
@@ -125,7 +125,7 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 // build creates the components in dependency order.
 func (b *Bridge) build() (err error) {
 	b.agentMetrics = agentmetrics.New(b.metrics)
-	b.pluginCallers = plugin.NewCallers()
+	b.pluginCallers = plugin.NewCallTracker()
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
 	b.registry = b.newRegistry()

@@ -28,7 +28,7 @@ func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account)
 	if err != nil || !served[name] {
 		return err
 	}
-	isWaiting, err := r.opts.Store.BeginArmoryWait(ctx, name)
+	isWaiting, err := r.opts.Store.PauseForArmory(ctx, name)
 	if err != nil || !isWaiting {
 		return err
 	}
@@ -54,7 +54,7 @@ func (r *Registry) endArmoryWaits(ctx context.Context) error {
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return served[name] })
 	}
-	if err := r.opts.Store.EndArmoryWaits(ctx, names); err != nil || len(names) == 0 {
+	if err := r.opts.Store.EndArmoryPauses(ctx, names); err != nil || len(names) == 0 {
 		return err
 	}
 	r.mu.Lock()

@@ -246,7 +246,7 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 	if err != nil {
 		return fmt.Errorf("cluster information of account %q: %w", name, err)
 	}
-	revision, err := r.opts.Store.PutFacts(ctx, name, string(text))
+	revision, err := r.opts.Store.PutClusterInfo(ctx, name, string(text))
 	if err != nil {
 		return err
 	}

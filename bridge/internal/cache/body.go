@@ -46,15 +46,16 @@ func validateBody(account string, key cats.Key, id string, body []byte) error {
 }
 
 // attributeNames are the required attributes of a row. Rows of applications and clusters have only the first.
-var attributeNames = [...]string{"name", "kind", "namespace", "apiVersion", "fullResourceName", "manifest", "moniker"}
+var requiredAttributes = [...]string{"name", "kind", "namespace", "apiVersion", "fullResourceName", "manifest",
+	"moniker"}
 
 func (r *jsonReader) readAttributes(key cats.Key) error {
-	required := attributeNames[:]
+	required := requiredAttributes[:]
 	logical := key.Type == cats.Applications || key.Type == cats.Clusters
 	if logical {
 		required = required[:1]
 	}
-	var seen [len(attributeNames)]bool
+	var seen [len(requiredAttributes)]bool
 	err := r.readObject(func(name []byte) error {
 		for i, attribute := range required {
 			if string(name) == attribute {

@@ -86,7 +86,7 @@ func FuzzReader(f *testing.F) {
 			t.Fatal("accepted an unpaired surrogate")
 		case errors.Is(err, errUnpairedSurrogate) && valid && !hasUnpairedSurrogate(data):
 			t.Fatal("rejected a valid surrogate pair")
-		case err != nil && valid && !hasUnpairedSurrogate(data) && len(data) < maxDepth:
+		case err != nil && valid && !hasUnpairedSurrogate(data) && len(data) < maxJSONDepth:
 			t.Fatalf("rejected valid JSON: %v", err)
 		case err != nil:
 			return
@@ -150,17 +150,17 @@ func TestJSONReader_EnforcesLimits(t *testing.T) {
 		body string
 		want error
 	}{
-		"maximum depth": {strings.Repeat("[", maxDepth) + strings.Repeat("]", maxDepth), nil},
-		"too deep": {strings.Repeat(`{"a":`, maxDepth+1) + "1" + strings.Repeat("}", maxDepth+1),
+		"maximum depth": {strings.Repeat("[", maxJSONDepth) + strings.Repeat("]", maxJSONDepth), nil},
+		"too deep": {strings.Repeat(`{"a":`, maxJSONDepth+1) + "1" + strings.Repeat("}", maxJSONDepth+1),
 			errTooDeep},
 		"far too deep":      {strings.Repeat("[", 1<<20), errTooDeep},
-		"many siblings":     {"[" + strings.Repeat("[],", 2*maxDepth) + "{}]", nil},
+		"many siblings":     {"[" + strings.Repeat("[],", 2*maxJSONDepth) + "{}]", nil},
 		"longest number":    {strings.Repeat("1", maxNumberLength), nil},
 		"number too long":   {"[0." + strings.Repeat("1", maxNumberLength) + "]", errNumberTooLong},
 		"a long exponent":   {"1e" + strings.Repeat("0", maxNumberLength), errNumberTooLong},
-		"longest name":      {`{"` + strings.Repeat("n", maxNameBytes) + `":1}`, nil},
-		"name too long":     {`{"a":[{"` + strings.Repeat("n", maxNameBytes+1) + `":1}]}`, errNameTooLong},
-		"long string value": {`"` + strings.Repeat("n", maxNameBytes+1) + `"`, nil},
+		"longest name":      {`{"` + strings.Repeat("n", maxFieldNameBytes) + `":1}`, nil},
+		"name too long":     {`{"a":[{"` + strings.Repeat("n", maxFieldNameBytes+1) + `":1}]}`, errNameTooLong},
+		"long string value": {`"` + strings.Repeat("n", maxFieldNameBytes+1) + `"`, nil},
 	} {
 		r := &jsonReader{data: []byte(c.body)}
 		if err := r.skipValue(); !errors.Is(err, c.want) {

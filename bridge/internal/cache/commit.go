@@ -15,31 +15,31 @@ import (
 
 const (
 	// attemptTimeout is the timeout of one transaction.
-	attemptTimeout = 2 * time.Minute
+	transactionTimeout = 2 * time.Minute
 	// conflictRetryDelay is the average delay before a transaction is retried after a conflict.
 	conflictRetryDelay = 10 * time.Millisecond
 	// minRetryDelay and maxRetryDelay bound the backoff while the database is unavailable.
 	minRetryDelay, maxRetryDelay = 100 * time.Millisecond, 5 * time.Second
 	// maxAttempts limits the attempts of a transaction that fails with an error that is not known to be transient.
-	maxAttempts = 5
+	maxUnknownErrorAttempts = 5
 	// logInterval is the minimum time between log messages about the same failing write.
-	logInterval = 30 * time.Second
+	failureLogInterval = 30 * time.Second
 )
 
 // runWorker dequeues and commits tasks until ctx is done.
 func (w *Writer) runWorker(ctx context.Context) error {
 	for ctx.Err() == nil {
 		tasks, barriers := w.queue.takeBatch(w.opts.MaxTransactionBytes, w.opts.MaxTransactionChanges)
-		w.finishTasks(barriers, make([]outcome, len(barriers)))
+		w.finishTasks(barriers, make([]taskResult, len(barriers)))
 		if len(tasks) == 0 {
 			select {
 			case <-ctx.Done():
-			case <-w.queue.wake:
+			case <-w.queue.wakeCh:
 			}
 			continue
 		}
 		// The sort is stable, because the tasks of one account must stay in order.
-		slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.account, b.account) })
+		slices.SortStableFunc(tasks, func(a, b *writeTask) int { return cmp.Compare(a.account, b.account) })
 		w.metrics.busyWorkers.Inc()
 		start := time.Now()
 		outcomes := w.commit(ctx, tasks)
@@ -47,7 +47,7 @@ func (w *Writer) runWorker(ctx context.Context) error {
 		w.metrics.workerTime.Since(start)
 		if ctx.Err() != nil {
 			// Close the queue before capacity is released, or blocked submitters would be admitted.
-			w.queue.closeIntake()
+			w.queue.stopAccepting()
 		}
 		w.finishTasks(tasks, outcomes)
 	}
@@ -56,33 +56,33 @@ func (w *Writer) runWorker(ctx context.Context) error {
 
 // errLocked is the outcome of a task that must be retried because another transaction has locked one of its account's
 // rows.
-var errLocked = errors.New("cannot update the account's cache because a row is locked by another transaction")
+var errRowLocked = errors.New("cannot update the account's cache because a row is locked by another transaction")
 
 // finishTasks reports the outcomes of tasks and releases their resources. It releases queue capacity first, so that
 // callbacks see it as available. It releases the accounts last, or another worker could finish their next tasks out of
 // order. Tasks that are blocked by a row lock are requeued.
-func (w *Writer) finishTasks(tasks []*task, outcomes []outcome) {
-	var finished, locked []*task
+func (w *Writer) finishTasks(tasks []*writeTask, outcomes []taskResult) {
+	var finished, locked []*writeTask
 	for i, t := range tasks {
-		if errors.Is(outcomes[i].err, errLocked) {
+		if errors.Is(outcomes[i].err, errRowLocked) {
 			locked = append(locked, t)
 		} else {
 			finished = append(finished, t)
 		}
 		if outcomes[i].err == nil {
-			w.recordWrittenGroups(t)
+			w.recordWrittenRowGroups(t)
 		}
 	}
 	w.queue.releaseCapacity(finished)
 	for i, t := range tasks {
 		o := outcomes[i]
-		if errors.Is(o.err, errLocked) {
+		if errors.Is(o.err, errRowLocked) {
 			continue
 		}
 		if o.err == nil {
 			o.rejected = append(slices.Clip(t.rejected), o.rejected...)
 		}
-		if !t.barrier {
+		if !t.isBarrier {
 			w.metrics.observeTask(t, o)
 		}
 		t.onDone(o)
@@ -93,12 +93,12 @@ func (w *Writer) finishTasks(tasks []*task, outcomes []outcome) {
 	}
 }
 
-func failAll(tasks []*task, err error) []outcome {
-	return slices.Repeat([]outcome{{err: err}}, len(tasks))
+func failAll(tasks []*writeTask, err error) []taskResult {
+	return slices.Repeat([]taskResult{{err: err}}, len(tasks))
 }
 
 // commit writes tasks in one transaction, or in several if the database rejects the data of a task.
-func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
+func (w *Writer) commit(ctx context.Context, tasks []*writeTask) []taskResult {
 	unknownErrors, delay := 0, minRetryDelay
 	var lastLogged time.Time
 	for {
@@ -114,7 +114,7 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 			w.tables.reset()
 		case store.IsLockTimeout(err):
 			w.metrics.retries.WithLabelValues("conflict").Inc()
-			return w.commitSeparately(ctx, tasks, errLocked)
+			return w.commitSeparately(ctx, tasks, errRowLocked)
 		case store.IsConflict(err):
 			w.metrics.retries.WithLabelValues("conflict").Inc()
 			_ = backoff.Sleep(ctx, conflictRetryDelay/2+rand.N(conflictRetryDelay))
@@ -123,12 +123,12 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 			w.opts.Store.CloseIdleConnections()
 		default:
 			// An unknown error may be transient. If it persists, it must not block other accounts.
-			if unknownErrors++; unknownErrors == maxAttempts {
+			if unknownErrors++; unknownErrors == maxUnknownErrorAttempts {
 				return w.commitSeparately(ctx, tasks, err)
 			}
 		}
 		w.metrics.retries.WithLabelValues("failure").Inc()
-		if time.Since(lastLogged) > logInterval {
+		if time.Since(lastLogged) > failureLogInterval {
 			w.opts.Log.Warn("cache write failed; retrying", "error", err, "accounts", len(tasks))
 			lastLogged = time.Now()
 		}
@@ -138,12 +138,12 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 }
 
 // tryCommit writes tasks in one transaction, without retries.
-func (w *Writer) tryCommit(ctx context.Context, tasks []*task) ([]outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+func (w *Writer) tryCommit(ctx context.Context, tasks []*writeTask) ([]taskResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	start := time.Now()
 	// Create tables first, because DDL would commit the transaction.
-	missing, err := w.tables.ensure(ctx, w.opts.Store, w.tableChanges(tasks, nil))
+	missing, err := w.tables.createMissing(ctx, w.opts.Store, w.tableChanges(tasks, nil))
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func (w *Writer) tryCommit(ctx context.Context, tasks []*task) ([]outcome, error
 		return nil, err
 	}
 	w.metrics.observeTransaction(time.Since(start), tasks, result)
-	outcomes := make([]outcome, len(tasks))
+	outcomes := make([]taskResult, len(tasks))
 	for i, t := range tasks {
 		switch {
 		case result.Fenced[t.account]:
@@ -172,7 +172,7 @@ func (w *Writer) tryCommit(ctx context.Context, tasks []*task) ([]outcome, error
 }
 
 // taskFences returns one fence for each account. tasks must be sorted by account.
-func taskFences(tasks []*task) []store.Fence {
+func taskFences(tasks []*writeTask) []store.Fence {
 	list := make([]store.Fence, 0, len(tasks))
 	for _, t := range tasks {
 		if n := len(list); n == 0 || list[n-1].Account != t.account {
@@ -184,24 +184,24 @@ func taskFences(tasks []*task) []store.Fence {
 
 // bisectInvalidData writes tasks that include an item that the database rejects. It commits each half separately until
 // it has isolated that item.
-func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*task, cause error) []outcome {
+func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*writeTask, cause error) []taskResult {
 	if len(tasks) > 1 {
 		return w.commitInOrder(ctx, slices.Chunk(tasks, (len(tasks)+1)/2))
 	}
 	t := tasks[0]
 	if len(t.items) <= 1 {
 		w.opts.Log.Warn("database rejected a row", "account", t.account, "error", cause)
-		var o outcome
+		var o taskResult
 		for i := range t.items {
 			o.rejected = append(o.rejected, t.items[i].rejection(t.account, t.epoch,
 				"rejected by the database: "+cause.Error()))
 		}
-		return []outcome{o}
+		return []taskResult{o}
 	}
 	middle := len(t.items) / 2
-	var combined outcome
-	for _, items := range [][]item{t.items[:middle], t.items[middle:]} {
-		o := w.commit(ctx, []*task{{account: t.account, holder: t.holder, epoch: t.epoch, items: items}})[0]
+	var combined taskResult
+	for _, items := range [][]writeItem{t.items[:middle], t.items[middle:]} {
+		o := w.commit(ctx, []*writeTask{{account: t.account, holder: t.holder, epoch: t.epoch, items: items}})[0]
 		combined.rejected = append(combined.rejected, o.rejected...)
 		combined.deleted += o.deleted
 		if o.err != nil {
@@ -209,14 +209,14 @@ func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*task, cause err
 			break
 		}
 	}
-	return []outcome{combined}
+	return []taskResult{combined}
 }
 
 // commitSeparately writes tasks one at a time, so that one failing account does not block the others. A session whose
 // write failed resyncs later.
-func (w *Writer) commitSeparately(ctx context.Context, tasks []*task, cause error) []outcome {
+func (w *Writer) commitSeparately(ctx context.Context, tasks []*writeTask, cause error) []taskResult {
 	singleAccount := tasks[0].account == tasks[len(tasks)-1].account
-	if len(tasks) == 1 || singleAccount && errors.Is(cause, errLocked) {
+	if len(tasks) == 1 || singleAccount && errors.Is(cause, errRowLocked) {
 		return failAll(tasks, cause)
 	}
 	return w.commitInOrder(ctx, slices.Chunk(tasks, 1))
@@ -224,11 +224,11 @@ func (w *Writer) commitSeparately(ctx context.Context, tasks []*task, cause erro
 
 // commitInOrder commits batches of tasks sequentially. After a write fails, later writes of the same account must not
 // overtake it, so they fail with the same error.
-func (w *Writer) commitInOrder(ctx context.Context, parts iter.Seq[[]*task]) (outcomes []outcome) {
+func (w *Writer) commitInOrder(ctx context.Context, parts iter.Seq[[]*writeTask]) (outcomes []taskResult) {
 	account, lastErr := "", error(nil)
 	for part := range parts {
 		for lastErr != nil && len(part) > 0 && part[0].account == account {
-			outcomes, part = append(outcomes, outcome{err: lastErr}), part[1:]
+			outcomes, part = append(outcomes, taskResult{err: lastErr}), part[1:]
 		}
 		if len(part) == 0 {
 			continue

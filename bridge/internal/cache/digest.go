@@ -21,7 +21,7 @@ const (
 
 // digestBatcher combines the digest requests of many accounts into one query for each table.
 type digestBatcher struct {
-	wake chan struct{}
+	wakeCh chan struct{}
 
 	mu      sync.Mutex
 	batches []*digestBatch // ordered by their first request
@@ -43,7 +43,7 @@ type digestResult struct {
 }
 
 func newDigestBatcher() *digestBatcher {
-	return &digestBatcher{wake: make(chan struct{}, maxDigestQueries)}
+	return &digestBatcher{wakeCh: make(chan struct{}, maxDigestQueries)}
 }
 
 // fetch returns the digest of an agent's rows in a table, or of a rel agent's links.
@@ -52,7 +52,7 @@ func (d *digestBatcher) fetch(ctx context.Context, table string, links bool, age
 	if !d.enqueue(table, links, agent, result) {
 		return store.Digest{}, ErrStopped
 	}
-	wake.Notify(d.wake)
+	wake.Notify(d.wakeCh)
 	select {
 	case a := <-result:
 		return a.digest, a.err
@@ -103,7 +103,7 @@ func (d *digestBatcher) run(ctx context.Context, s *store.Store) error {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-d.wake:
+			case <-d.wakeCh:
 			}
 			continue
 		}

@@ -16,18 +16,18 @@ import (
 // These limits are safely below those of Clouddriver's JSON parser (Jackson's StreamReadConstraints). A body that
 // exceeds Jackson's limits would break every view that includes it, even for other accounts' resources.
 const (
-	maxDepth        = limits.BodyDepth
-	maxNumberLength = limits.BodyNumberLength // characters
-	maxNameBytes    = limits.BodyNameBytes    // Jackson accepts field names of 50,000 characters
+	maxJSONDepth      = limits.BodyDepth
+	maxNumberLength   = limits.BodyNumberLength // characters
+	maxFieldNameBytes = limits.BodyNameBytes    // Jackson accepts field names of 50,000 characters
 )
 
 var (
 	errInvalidJSON       = errors.New("body is not valid JSON")
 	errInvalidUTF8       = errors.New("body is not valid UTF-8")
 	errUnpairedSurrogate = errors.New("body contains an unpaired surrogate")
-	errTooDeep           = fmt.Errorf("body is nested deeper than %d levels", maxDepth)
+	errTooDeep           = fmt.Errorf("body is nested deeper than %d levels", maxJSONDepth)
 	errNumberTooLong     = fmt.Errorf("body contains a number longer than %d characters", maxNumberLength)
-	errNameTooLong       = fmt.Errorf("body contains a field name longer than %d bytes", maxNameBytes)
+	errNameTooLong       = fmt.Errorf("body contains a field name longer than %d bytes", maxFieldNameBytes)
 	errNotObject         = errors.New("expected a JSON object")
 )
 
@@ -134,7 +134,7 @@ func (r *jsonReader) readObject(f func(name []byte) error) error {
 	if r.peek() != '{' {
 		return errNotObject
 	}
-	var seen nameSet
+	var seen fieldNameSet
 	return r.readMembers(func(raw []byte, escaped bool) (err error) {
 		if escaped {
 			if raw, err = unescape(raw); err != nil {
@@ -158,7 +158,7 @@ func (r *jsonReader) readMembers(f func(name []byte, escaped bool) error) error 
 		if err != nil {
 			return err
 		}
-		if len(name) > maxNameBytes {
+		if len(name) > maxFieldNameBytes {
 			return errNameTooLong
 		}
 		if err := r.expectByte(':'); err != nil {
@@ -183,7 +183,7 @@ func (r *jsonReader) readElements(f func(*jsonReader) error) error { return r.re
 
 // readDelimited reads an opening bracket, comma-separated items with f, and the closing bracket.
 func (r *jsonReader) readDelimited(closing byte, f func(*jsonReader) error) error {
-	if r.depth++; r.depth > maxDepth {
+	if r.depth++; r.depth > maxJSONDepth {
 		return errTooDeep
 	}
 	r.pos++
@@ -344,22 +344,22 @@ func parseHex4(data []byte) (n int, err error) {
 }
 
 // nameSet is a set of field names. Small sets use an array instead of a map.
-type nameSet struct {
-	inline   [12][]byte
-	n        int
-	overflow map[string]struct{}
+type fieldNameSet struct {
+	inline      [12][]byte
+	inlineCount int
+	overflow    map[string]struct{}
 }
 
 // add inserts name, and reports whether it was new.
-func (s *nameSet) add(name []byte) bool {
-	for _, known := range s.inline[:s.n] {
+func (s *fieldNameSet) add(name []byte) bool {
+	for _, known := range s.inline[:s.inlineCount] {
 		if bytes.Equal(known, name) {
 			return false
 		}
 	}
-	if s.n < len(s.inline) {
-		s.inline[s.n] = name
-		s.n++
+	if s.inlineCount < len(s.inline) {
+		s.inline[s.inlineCount] = name
+		s.inlineCount++
 		return true
 	}
 	if _, known := s.overflow[string(name)]; known {

@@ -20,25 +20,25 @@ type kindFilter struct {
 	included, excluded map[string]bool
 	// maxAdmitted is how many additional types are allowed. It accounts for kinds in the policy that only the API
 	// server can resolve: plurals, short names and kinds without their group.
-	maxAdmitted int
+	maxExtraTypes int
 	// admitted is the set of additional types that have been seen so far.
-	admitted map[cats.Type]bool
+	extraTypes map[cats.Type]bool
 }
 
 // newKindFilter returns the filter for a policy. A nil policy allows every kind.
 func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
 	f := &kindFilter{
-		allowAll: p == nil || p.GetAll(),
-		included: map[string]bool{},
-		excluded: map[string]bool{},
-		admitted: map[cats.Type]bool{},
+		allowAll:   p == nil || p.GetAll(),
+		included:   map[string]bool{},
+		excluded:   map[string]bool{},
+		extraTypes: map[cats.Type]bool{},
 	}
 	for _, kind := range p.GetOmitKinds() {
 		f.excluded[strings.ToLower(string(cats.ParseType(kind)))] = true
 	}
 	switch {
 	case f.allowAll:
-		f.maxAdmitted = maxCustomKinds
+		f.maxExtraTypes = maxCustomKinds
 	case len(p.GetKinds()) == 0:
 		for _, t := range cats.DefaultTypes() {
 			f.included[strings.ToLower(string(t))] = true
@@ -48,7 +48,7 @@ func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
 		t := cats.ParseType(kind)
 		f.included[strings.ToLower(string(t))] = true
 		if !t.Native() {
-			f.maxAdmitted++
+			f.maxExtraTypes++
 		}
 	}
 	return f
@@ -58,7 +58,7 @@ func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
 func (f *kindFilter) includes(t cats.Type) bool {
 	name := strings.ToLower(string(t))
 	return t == cats.Applications || t == cats.Clusters || !f.excluded[name] && (f.allowAll || f.included[name] ||
-		f.admitted[t])
+		f.extraTypes[t])
 }
 
 // admit returns an error if the account may not have rows of type t. It records an additional type in admitted while
@@ -66,14 +66,14 @@ func (f *kindFilter) includes(t cats.Type) bool {
 func (f *kindFilter) admit(t cats.Type) error {
 	name := strings.ToLower(string(t))
 	switch {
-	case t == cats.Applications, t == cats.Clusters, f.admitted[t]:
+	case t == cats.Applications, t == cats.Clusters, f.extraTypes[t]:
 		return nil
 	case f.excluded[name]:
 		return fmt.Errorf("type %s is not cached for this account: excluded by cache.policies", t)
 	case f.included[name], f.allowAll && t.Native():
 		return nil
-	case len(f.admitted) < f.maxAdmitted:
-		f.admitted[t] = true
+	case len(f.extraTypes) < f.maxExtraTypes:
+		f.extraTypes[t] = true
 		return nil
 	case f.allowAll:
 		return fmt.Errorf("cannot store type %s: the account has reached its limit of %d custom kinds",

@@ -10,29 +10,29 @@ import (
 
 // tableLayout is a cached list of the tables and the target types of their links.
 type tableLayout struct {
-	probes   []store.Probe
+	probes   []store.TableProbe
 	loadedAt time.Time
 }
 
 // layoutTTL is how long the table layout is cached.
-const layoutTTL = 10 * time.Second
+const tableLayoutTTL = 10 * time.Second
 
-func (w *Writer) loadProbes(ctx context.Context) ([]store.Probe, error) {
+func (w *Writer) loadProbes(ctx context.Context) ([]store.TableProbe, error) {
 	w.layoutMu.Lock()
 	defer w.layoutMu.Unlock()
 	if w.layoutOutdated.Swap(false) {
 		w.layout = tableLayout{}
 	}
-	if time.Since(w.layout.loadedAt) < layoutTTL {
+	if time.Since(w.layout.loadedAt) < tableLayoutTTL {
 		return w.layout.probes, nil
 	}
 	rows, links, err := w.opts.Store.CacheTables(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var probes []store.Probe
+	var probes []store.TableProbe
 	for _, table := range rows {
-		probes = append(probes, store.Probe{Table: table})
+		probes = append(probes, store.TableProbe{Table: table})
 	}
 	for _, table := range links {
 		types, err := w.opts.Store.LinkTypes(ctx, table)
@@ -40,7 +40,7 @@ func (w *Writer) loadProbes(ctx context.Context) ([]store.Probe, error) {
 			return nil, err
 		}
 		for _, t := range types {
-			probes = append(probes, store.Probe{Table: table, RelType: t})
+			probes = append(probes, store.TableProbe{Table: table, RelType: t})
 		}
 	}
 	w.layout = tableLayout{probes: probes, loadedAt: time.Now()}
@@ -54,7 +54,7 @@ func (w *Writer) invalidateLayout() {
 }
 
 // writtenGroup identifies the rows of a type, or its links to relType.
-type writtenGroup struct {
+type rowGroupKey struct {
 	typ     cats.Type
 	relType string
 }
@@ -62,15 +62,15 @@ type writtenGroup struct {
 // recordWrittenGroups invalidates the layout when a committed task is this writer's first to store a group. Otherwise
 // the group would appear empty to an agent that restarts within layoutTTL, and stale rows would not be deleted. It does
 // not take layoutMu, which is held during queries.
-func (w *Writer) recordWrittenGroups(t *task) {
-	var previous writtenGroup
+func (w *Writer) recordWrittenRowGroups(t *writeTask) {
+	var previous rowGroupKey
 	for i := range t.items {
-		group := writtenGroup{t.items[i].typ, t.items[i].relType}
-		if !t.items[i].put || group == previous {
+		group := rowGroupKey{t.items[i].typ, t.items[i].relType}
+		if !t.items[i].isPut || group == previous {
 			continue
 		}
 		previous = group
-		if _, known := w.writtenGroups.LoadOrStore(group, true); !known {
+		if _, known := w.writtenRowGroups.LoadOrStore(group, true); !known {
 			w.layoutOutdated.Store(true)
 		}
 	}

@@ -18,14 +18,14 @@ type lockRetryQueue struct {
 
 // startAttempt returns the first task of the next account, or nil if no attempt may start now. The caller must hold the
 // queue's mutex.
-func (r *lockRetryQueue) startAttempt(now time.Time) *task {
+func (r *lockRetryQueue) startAttempt(now time.Time) *writeTask {
 	if len(r.accounts) == 0 || !r.attemptStartedAt.IsZero() || now.Before(r.nextAttemptAt) {
 		return nil
 	}
 	l := r.accounts[0]
 	r.accounts, l.scheduled = r.accounts[1:], false
 	t := l.pop()
-	l.inProgress, l.enqueuedAt, r.attemptStartedAt = true, t.enqueuedAt, now
+	l.inProgress, l.inProgressEnqueuedAt, r.attemptStartedAt = true, t.enqueuedAt, now
 	return t
 }
 
@@ -39,19 +39,19 @@ func (q *queue) finishLockRetry() {
 
 // requeueLocked returns tasks that are blocked by a row lock to the front of their accounts' queues. It returns the
 // accounts that were not already blocked. The caller must hold q.mu.
-func (q *queue) requeueLocked(tasks []*task) (newlyLocked []string) {
+func (q *queue) requeueLocked(tasks []*writeTask) (newlyLocked []string) {
 	for len(tasks) > 0 {
 		l := q.accounts[tasks[0].account]
-		n := slices.IndexFunc(tasks, func(t *task) bool { return t.account != l.account })
+		n := slices.IndexFunc(tasks, func(t *writeTask) bool { return t.account != l.account })
 		if n < 0 {
 			n = len(tasks)
 		}
 		l.tasks, l.inProgress = slices.Concat(tasks[:n], l.tasks), false
 		tasks = tasks[n:]
-		if l.blocked {
+		if l.blockedByLock {
 			q.finishLockRetry()
 		} else {
-			l.blocked = true
+			l.blockedByLock = true
 			newlyLocked = append(newlyLocked, l.account)
 		}
 		q.schedule(l)

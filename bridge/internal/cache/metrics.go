@@ -13,20 +13,20 @@ import (
 
 // metrics holds the writer's Prometheus metrics.
 type metrics struct {
-	rows, links, deletes      prometheus.Counter
-	skippedRows, skippedLinks prometheus.Counter
-	rejected                  prometheus.Counter
-	fenced                    prometheus.Counter
-	failed                    prometheus.Counter
-	verified                  prometheus.Counter
-	retries                   *prometheus.CounterVec
-	transactionDuration       prometheus.Histogram
-	transactionWrites         prometheus.Histogram
-	busyWorkers               prometheus.Gauge
-	workerTime                busy.Loop
+	rowsCommitted, linksCommitted, deletesCommitted prometheus.Counter
+	skippedRows, skippedLinks                       prometheus.Counter
+	rejectedChanges                                 prometheus.Counter
+	fencedWrites                                    prometheus.Counter
+	failedWrites                                    prometheus.Counter
+	verifiedEntries                                 prometheus.Counter
+	retries                                         *prometheus.CounterVec
+	transactionDuration                             prometheus.Histogram
+	writesPerTransaction                            prometheus.Histogram
+	busyWorkers                                     prometheus.Gauge
+	workerTime                                      busy.Loop
 
 	// rowsPut and linksPut duplicate rows and links, for the admin API.
-	rowsPut, linksPut atomic.Uint64
+	totalRows, totalLinks atomic.Uint64
 }
 
 const metricsNamespace = "fairlead_bridge"
@@ -41,20 +41,20 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 		})
 	}
 	m := &metrics{
-		rows: counter("rows_put_total",
+		rowsCommitted: counter("rows_put_total",
 			"Rows committed to Clouddriver's cache tables, including unchanged rows."),
-		links: counter("links_put_total",
+		linksCommitted: counter("links_put_total",
 			"Links committed to Clouddriver's cache tables, including unchanged links."),
 		skippedRows: counter("rows_skipped_total",
 			"Rows skipped because the stored body was identical (a lower bound)."),
 		skippedLinks: counter("links_skipped_total",
 			"Links skipped because they already existed."),
-		deletes:  counter("deletes_total", "Row and link deletions committed."),
-		rejected: counter("rejected_total", "Rows and links that could not be stored and were reported back to the agent."),
-		fenced: counter("fenced_total",
+		deletesCommitted: counter("deletes_total", "Row and link deletions committed."),
+		rejectedChanges:  counter("rejected_total", "Rows and links that could not be stored and were reported back to the agent."),
+		fencedWrites: counter("fenced_total",
 			"Writes rejected because a newer session had attached the account."),
-		failed: counter("failed_total", "Writes that failed with a permanent database error and restarted their session's cache sync."),
-		verified: counter("verified_total",
+		failedWrites: counter("failed_total", "Writes that failed with a permanent database error and restarted their session's cache sync."),
+		verifiedEntries: counter("verified_total",
 			"Rows and links read in full for comparison with the cluster."),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: metricsNamespace,
@@ -69,7 +69,7 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 			Help:      "Duration of committed transactions.",
 			Buckets:   prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
-		transactionWrites: prometheus.NewHistogram(prometheus.HistogramOpts{
+		writesPerTransaction: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: metricsNamespace,
 			Subsystem: "cache",
 			Name:      "transaction_writes",
@@ -102,9 +102,10 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 		},
 			func() float64 { return value(q.currentStats()) })
 	}
-	r.MustRegister(m.rows, m.links, m.skippedRows, m.skippedLinks, m.workerTime, m.deletes, m.rejected, m.fenced,
-		m.failed, m.verified, m.retries, m.transactionDuration, m.transactionWrites, m.busyWorkers, limit,
-		gauge("bytes", "Bytes of inventory queued or being written.", func(s queueStats) float64 {
+	r.MustRegister(m.rowsCommitted, m.linksCommitted, m.skippedRows, m.skippedLinks, m.workerTime, m.deletesCommitted,
+		m.rejectedChanges, m.fencedWrites,
+		m.failedWrites, m.verifiedEntries, m.retries, m.transactionDuration, m.writesPerTransaction, m.busyWorkers,
+		limit, gauge("bytes", "Bytes of inventory queued or being written.", func(s queueStats) float64 {
 			return float64(s.bytes)
 		}),
 		gauge("changes", "Rows and links queued or being written.", func(s queueStats) float64 {
@@ -131,36 +132,36 @@ func newMetrics(r prometheus.Registerer, q *queue, workers int) *metrics {
 	return m
 }
 
-func (m *metrics) observeTransaction(duration time.Duration, tasks []*task, result store.CacheResult) {
+func (m *metrics) observeTransaction(duration time.Duration, tasks []*writeTask, result store.CacheResult) {
 	m.skippedRows.Add(float64(result.SkippedRows))
 	m.skippedLinks.Add(float64(result.SkippedLinks))
 	m.transactionDuration.Observe(duration.Seconds())
-	m.transactionWrites.Observe(float64(len(tasks)))
+	m.writesPerTransaction.Observe(float64(len(tasks)))
 }
 
 // observeTask records the outcome of a finished task.
-func (m *metrics) observeTask(t *task, o outcome) {
-	m.rejected.Add(float64(len(o.rejected)))
+func (m *metrics) observeTask(t *writeTask, o taskResult) {
+	m.rejectedChanges.Add(float64(len(o.rejected)))
 	switch {
 	case errors.Is(o.err, ErrFenced):
-		m.fenced.Inc()
+		m.fencedWrites.Inc()
 	case errors.Is(o.err, ErrStopped):
 	case o.err != nil:
-		m.failed.Inc()
+		m.failedWrites.Inc()
 	default:
 		rows, links, deletes := t.countItems()
-		m.rows.Add(float64(rows))
-		m.links.Add(float64(links))
-		m.rowsPut.Add(uint64(rows))
-		m.linksPut.Add(uint64(links))
-		m.deletes.Add(float64(deletes))
+		m.rowsCommitted.Add(float64(rows))
+		m.linksCommitted.Add(float64(links))
+		m.totalRows.Add(uint64(rows))
+		m.totalLinks.Add(uint64(links))
+		m.deletesCommitted.Add(float64(deletes))
 	}
 }
 
-func (t *task) countItems() (rows, links, deletes int) {
+func (t *writeTask) countItems() (rows, links, deletes int) {
 	for i := range t.items {
 		switch it := &t.items[i]; {
-		case !it.put:
+		case !it.isPut:
 			deletes++
 		case it.link != nil:
 			links++

@@ -19,13 +19,13 @@ const maxTypesPerWrite = 2000
 
 // newTask converts a write to database rows and links. It rejects the invalid changes that can be detected without the
 // database.
-func (w *Writer) newTask(write Write) *task {
+func (w *Writer) newTask(write Write) *writeTask {
 	w.quotas.refreshPolicy(write.Account)
-	t := &task{
+	t := &writeTask{
 		account: write.Account,
 		holder:  write.Instance,
 		epoch:   write.Epoch,
-		items:   make([]item, 0, len(write.Changes)),
+		items:   make([]writeItem, 0, len(write.Changes)),
 	}
 	types := map[cats.Type]bool{}
 	for _, change := range write.Changes {
@@ -37,14 +37,14 @@ func (w *Writer) newTask(write Write) *task {
 			t.rejected = append(t.rejected, it.rejection(t.account, t.epoch, err.Error()))
 			continue
 		}
-		t.bytes += it.size()
+		t.sizeBytes += it.size()
 		t.items = append(t.items, it)
 	}
 	return t
 }
 
 // newItem converts a change to an item. On error, the returned item still identifies the change.
-func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
+func (w *Writer) newItem(account string, change *linkv1.Change) (writeItem, error) {
 	switch c := change.GetChange().(type) {
 	case *linkv1.Change_PutRow:
 		return w.newPutRowItem(account, c.PutRow)
@@ -55,15 +55,15 @@ func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
 		if err == nil {
 			err = w.quotas.checkKinds(account, it.typ, cats.Type(it.relType))
 		}
-		it.put = true
+		it.isPut = true
 		return it, err
 	case *linkv1.Change_DeleteLink:
 		return w.newLinkItem(account, c.DeleteLink)
 	}
-	return item{}, errors.New("the change type is not supported by this bridge")
+	return writeItem{}, errors.New("the change type is not supported by this bridge")
 }
 
-func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (item, error) {
+func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (writeItem, error) {
 	key := catslink.KeyFromProto(row.GetKey())
 	it, err := w.newRowItem(account, key)
 	if err != nil {
@@ -81,12 +81,12 @@ func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (item, error) {
 		return it, err
 	}
 	hash := sha256.Sum256(body)
-	it.put, it.row.Hash, it.row.Body = true, hex.EncodeToString(hash[:]), string(body)
+	it.isPut, it.row.Hash, it.row.Body = true, hex.EncodeToString(hash[:]), string(body)
 	return it, nil
 }
 
-func (w *Writer) newRowItem(account string, key cats.Key) (item, error) {
-	it := item{typ: key.Type, entryKey: key.Path()}
+func (w *Writer) newRowItem(account string, key cats.Key) (writeItem, error) {
+	it := writeItem{typ: key.Type, entryKey: key.Path()}
 	if err := w.validateType(key.Type); err != nil {
 		return it, err
 	}
@@ -98,9 +98,9 @@ func (w *Writer) newRowItem(account string, key cats.Key) (item, error) {
 	return it, nil
 }
 
-func (w *Writer) newLinkItem(account string, l *linkv1.Link) (item, error) {
+func (w *Writer) newLinkItem(account string, l *linkv1.Link) (writeItem, error) {
 	link := catslink.LinkFromProto(l)
-	it := item{typ: link.From.Type, relType: string(link.To.Type), entryKey: link.ID(account)}
+	it := writeItem{typ: link.From.Type, relType: string(link.To.Type), entryKey: link.ID(account)}
 	for _, t := range []cats.Type{link.From.Type, link.To.Type} {
 		if err := w.validateType(t); err != nil {
 			return it, err

@@ -16,21 +16,21 @@ import (
 // account at a time, which preserves the order of its tasks.
 type queue struct {
 	// bytes and changes bound the queue. A task acquires them in this order, and releases them when it finishes.
-	bytes, changes       *semaphore.Weighted
-	maxBytes, maxChanges int64
-	workers              int
+	byteCapacity, changeCapacity *semaphore.Weighted
+	maxBytes, maxChanges         int64
+	workerCount                  int
 	// Each value sent on wake wakes one worker.
-	wake chan struct{}
+	wakeCh chan struct{}
 	// ctx is canceled when the queue stops.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	mu          sync.Mutex
-	accounts    map[string]*accountQueue
-	ready       []*accountQueue // accounts with tasks and no worker, in FIFO order
-	lockRetries lockRetryQueue
-	stopped     bool
-	stats       queueStats
+	mu            sync.Mutex
+	accounts      map[string]*accountQueue
+	readyAccounts []*accountQueue // accounts with tasks and no worker, in FIFO order
+	lockRetries   lockRetryQueue
+	stopped       bool
+	stats         queueStats
 }
 
 // queueStats describes the content of the queue, including tasks in progress.
@@ -47,40 +47,40 @@ type queueStats struct {
 
 // accountQueue holds the tasks of one account. It exists while the account has tasks or a worker.
 type accountQueue struct {
-	account    string
-	tasks      []*task
-	inProgress bool
-	enqueuedAt time.Time // of the first task in progress
-	scheduled  bool
+	account              string
+	tasks                []*writeTask
+	inProgress           bool
+	inProgressEnqueuedAt time.Time // of the first task in progress
+	scheduled            bool
 	// blocked is true if the account's last attempt timed out on a row that another transaction had locked.
-	blocked bool
+	blockedByLock bool
 }
 
 func newQueue(maxBytes, maxChanges, workers int) *queue {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &queue{
-		bytes: semaphore.NewWeighted(int64(maxBytes)), changes: semaphore.NewWeighted(int64(maxChanges)),
-		maxBytes: int64(maxBytes), maxChanges: int64(maxChanges), workers: workers,
-		wake: make(chan struct{}, workers), ctx: ctx, cancel: cancel, accounts: map[string]*accountQueue{},
+		byteCapacity: semaphore.NewWeighted(int64(maxBytes)), changeCapacity: semaphore.NewWeighted(int64(maxChanges)),
+		maxBytes: int64(maxBytes), maxChanges: int64(maxChanges), workerCount: workers,
+		wakeCh: make(chan struct{}, workers), ctx: ctx, cancel: cancel, accounts: map[string]*accountQueue{},
 	}
 }
 
 // cost returns the capacity that a task needs. A task that exceeds the total capacity waits until the queue is empty.
-func (q *queue) cost(t *task) (bytes, changes int64) {
-	return min(int64(t.bytes), q.maxBytes), min(int64(len(t.items)), q.maxChanges)
+func (q *queue) requiredCapacity(t *writeTask) (bytes, changes int64) {
+	return min(int64(t.sizeBytes), q.maxBytes), min(int64(len(t.items)), q.maxChanges)
 }
 
 // reserve waits until it has acquired capacity for t.
-func (q *queue) reserve(ctx context.Context, t *task) error {
-	bytes, changes := q.cost(t)
+func (q *queue) reserve(ctx context.Context, t *writeTask) error {
+	bytes, changes := q.requiredCapacity(t)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(q.ctx, func() { cancel(ErrStopped) })()
 	start := time.Now()
-	err := q.bytes.Acquire(ctx, bytes)
+	err := q.byteCapacity.Acquire(ctx, bytes)
 	if err == nil {
-		if err = q.changes.Acquire(ctx, changes); err != nil {
-			q.bytes.Release(bytes)
+		if err = q.changeCapacity.Acquire(ctx, changes); err != nil {
+			q.byteCapacity.Release(bytes)
 		}
 	}
 	if waited := time.Since(start); waited > time.Millisecond {
@@ -95,14 +95,14 @@ func (q *queue) reserve(ctx context.Context, t *task) error {
 }
 
 // release returns the capacity that t reserved.
-func (q *queue) release(t *task) {
-	bytes, changes := q.cost(t)
-	q.bytes.Release(bytes)
-	q.changes.Release(changes)
+func (q *queue) release(t *writeTask) {
+	bytes, changes := q.requiredCapacity(t)
+	q.byteCapacity.Release(bytes)
+	q.changeCapacity.Release(changes)
 }
 
 // push adds a task; it blocks while the queue is full.
-func (q *queue) push(ctx context.Context, t *task) error {
+func (q *queue) push(ctx context.Context, t *writeTask) error {
 	t.enqueuedAt = time.Now()
 	if err := q.reserve(ctx, t); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (q *queue) push(ctx context.Context, t *task) error {
 	return nil
 }
 
-func (q *queue) add(t *task) bool {
+func (q *queue) add(t *writeTask) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.stopped {
@@ -128,7 +128,7 @@ func (q *queue) add(t *task) bool {
 	}
 	aq.tasks = append(aq.tasks, t)
 	q.stats.writes++
-	q.stats.bytes += t.bytes
+	q.stats.bytes += t.sizeBytes
 	q.stats.changes += len(t.items)
 	q.schedule(aq)
 	return true
@@ -141,16 +141,16 @@ func (q *queue) schedule(aq *accountQueue) {
 		return
 	}
 	aq.scheduled = true
-	if aq.blocked {
+	if aq.blockedByLock {
 		q.lockRetries.accounts = append(q.lockRetries.accounts, aq)
 		return
 	}
-	q.ready = append(q.ready, aq)
+	q.readyAccounts = append(q.readyAccounts, aq)
 }
 
 // wakeWorker wakes one worker. If the channel is full, all workers are already about to check the queue.
 func (q *queue) wakeWorker() {
-	wake.Notify(q.wake)
+	wake.Notify(q.wakeCh)
 }
 
 // isIdle reports whether the account has no queued or running tasks.
@@ -165,82 +165,82 @@ func (q *queue) isIdle(account string) bool {
 // accounts until releaseAccounts. If the backlog exceeds one transaction, a worker takes only its share of the
 // accounts, so that the other workers are not idle. Barriers at the front of a queue are returned separately, and must
 // be finished immediately.
-func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*task) {
+func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*writeTask) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if t := q.lockRetries.startAttempt(time.Now()); t != nil {
-		if len(q.ready) > 0 {
+		if len(q.readyAccounts) > 0 {
 			q.wakeWorker()
 		}
-		return []*task{t}, nil
+		return []*writeTask{t}, nil
 	}
 	bytes, changes := 0, 0
-	fits := func(t *task) bool {
-		return len(tasks) == 0 || bytes+t.bytes <= maxBytes && changes+len(t.items) <= maxChanges
+	fits := func(t *writeTask) bool {
+		return len(tasks) == 0 || bytes+t.sizeBytes <= maxBytes && changes+len(t.items) <= maxChanges
 	}
 	// Take one task from each account first, so that an account with a long queue does not fill the transaction alone.
 	var claimed []*accountQueue
 	maxAccounts := len(q.accounts)
 	if q.stats.bytes > maxBytes || q.stats.changes > maxChanges {
-		maxAccounts = (maxAccounts + q.workers - 1) / q.workers
+		maxAccounts = (maxAccounts + q.workerCount - 1) / q.workerCount
 	}
-	for len(q.ready) > 0 && len(claimed) < maxAccounts {
-		aq := q.ready[0]
+	for len(q.readyAccounts) > 0 && len(claimed) < maxAccounts {
+		aq := q.readyAccounts[0]
 		barriers = append(barriers, aq.popBarriers()...)
 		if len(aq.tasks) > 0 && !fits(aq.tasks[0]) {
 			break
 		}
-		q.ready, aq.scheduled = q.ready[1:], false
+		q.readyAccounts, aq.scheduled = q.readyAccounts[1:], false
 		if len(aq.tasks) == 0 {
 			delete(q.accounts, aq.account)
 			continue
 		}
 		t := aq.pop()
-		aq.inProgress, aq.enqueuedAt = true, t.enqueuedAt
+		aq.inProgress, aq.inProgressEnqueuedAt = true, t.enqueuedAt
 		tasks, claimed = append(tasks, t), append(claimed, aq)
-		bytes, changes = bytes+t.bytes, changes+len(t.items)
+		bytes, changes = bytes+t.sizeBytes, changes+len(t.items)
 	}
 	for i := 0; i < len(claimed); {
 		aq := claimed[i]
-		if len(aq.tasks) == 0 || aq.tasks[0].barrier || aq.tasks[0].fence() != fenceOf(tasks, aq.account) ||
+		if len(aq.tasks) == 0 || aq.tasks[0].isBarrier || aq.tasks[0].fence() != fenceOf(tasks, aq.account) ||
 			!fits(aq.tasks[0]) {
 			i++
 			continue
 		}
 		t := aq.pop()
 		tasks = append(tasks, t)
-		bytes, changes = bytes+t.bytes, changes+len(t.items)
+		bytes, changes = bytes+t.sizeBytes, changes+len(t.items)
 	}
-	if len(q.ready) > 0 {
+	if len(q.readyAccounts) > 0 {
 		q.wakeWorker()
 	}
 	return tasks, barriers
 }
 
-func fenceOf(tasks []*task, account string) store.Fence {
-	return tasks[slices.IndexFunc(tasks, func(t *task) bool { return t.account == account })].fence()
+func fenceOf(tasks []*writeTask, account string) store.Fence {
+	return tasks[slices.IndexFunc(tasks, func(t *writeTask) bool { return t.account == account })].fence()
 }
 
-func (aq *accountQueue) pop() *task {
+func (aq *accountQueue) pop() *writeTask {
 	t := aq.tasks[0]
 	aq.tasks[0] = nil
 	aq.tasks = aq.tasks[1:]
 	return t
 }
 
-func (aq *accountQueue) popBarriers() (barriers []*task) {
-	for len(aq.tasks) > 0 && aq.tasks[0].barrier {
+func (aq *accountQueue) popBarriers() (barriers []*writeTask) {
+	for len(aq.tasks) > 0 && aq.tasks[0].isBarrier {
 		barriers = append(barriers, aq.pop())
 	}
 	return barriers
 }
 
 // releaseCapacity releases the capacity of finished tasks. The worker owns their accounts until releaseAccounts.
-func (q *queue) releaseCapacity(tasks []*task) {
+func (q *queue) releaseCapacity(tasks []*writeTask) {
 	q.mu.Lock()
 	for _, t := range tasks {
 		q.stats.writes--
-		q.stats.bytes -= t.bytes
+		q.stats.bytes -= t.sizeBytes
 		q.stats.changes -= len(t.items)
 	}
 	q.mu.Unlock()
@@ -251,18 +251,18 @@ func (q *queue) releaseCapacity(tasks []*task) {
 
 // releaseAccounts makes the accounts of tasks available to other workers, and requeues the locked tasks at the front.
 // It returns the accounts that were not already blocked by a row lock.
-func (q *queue) releaseAccounts(tasks, locked []*task) (newlyLocked []string) {
+func (q *queue) releaseAccounts(tasks, locked []*writeTask) (newlyLocked []string) {
 	q.mu.Lock()
 	newlyLocked = q.requeueLocked(locked)
 	hasWork := len(locked) > 0
 	for _, t := range tasks {
 		aq := q.accounts[t.account]
-		if aq == nil || t.barrier || !aq.inProgress {
+		if aq == nil || t.isBarrier || !aq.inProgress {
 			continue
 		}
 		aq.inProgress = false
-		if aq.blocked {
-			aq.blocked = false
+		if aq.blockedByLock {
+			aq.blockedByLock = false
 			q.finishLockRetry()
 		}
 		if len(aq.tasks) == 0 {
@@ -280,7 +280,7 @@ func (q *queue) releaseAccounts(tasks, locked []*task) (newlyLocked []string) {
 }
 
 // closeIntake rejects all further tasks.
-func (q *queue) closeIntake() {
+func (q *queue) stopAccepting() {
 	q.mu.Lock()
 	q.stopped = true
 	q.mu.Unlock()
@@ -289,18 +289,18 @@ func (q *queue) closeIntake() {
 
 // stop rejects further tasks and fails the queued ones with ErrStopped.
 func (q *queue) stop() {
-	q.closeIntake()
+	q.stopAccepting()
 	q.mu.Lock()
-	var pending []*task
+	var pending []*writeTask
 	for _, aq := range q.accounts {
 		pending = append(pending, aq.tasks...)
 		aq.tasks = nil
 	}
-	q.accounts, q.ready, q.lockRetries.accounts = map[string]*accountQueue{}, nil, nil
+	q.accounts, q.readyAccounts, q.lockRetries.accounts = map[string]*accountQueue{}, nil, nil
 	q.mu.Unlock()
 	q.releaseCapacity(pending)
 	for _, t := range pending {
-		t.onDone(outcome{err: ErrStopped})
+		t.onDone(taskResult{err: ErrStopped})
 	}
 }
 
@@ -312,7 +312,7 @@ func (q *queue) currentStats() queueStats {
 	usage := max(float64(stats.bytes)/float64(q.maxBytes), float64(stats.changes)/float64(q.maxChanges))
 	stats.saturation = min(usage, 1)
 	for _, aq := range q.accounts {
-		enqueuedAt := aq.enqueuedAt
+		enqueuedAt := aq.inProgressEnqueuedAt
 		if !aq.inProgress {
 			enqueuedAt = aq.tasks[0].enqueuedAt
 		}

@@ -11,8 +11,8 @@ func newFilledQueue(t *testing.T, tasksPerAccount int) *queue {
 	q := newQueue(1<<20, 100_000, 4)
 	for i := range 40 {
 		for range tasksPerAccount {
-			if err := q.push(t.Context(), &task{account: fmt.Sprint("account-", i), items: make([]item, 10),
-				bytes: 10}); err != nil {
+			if err := q.push(t.Context(), &writeTask{account: fmt.Sprint("account-", i), items: make([]writeItem, 10),
+				sizeBytes: 10}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -20,7 +20,7 @@ func newFilledQueue(t *testing.T, tasksPerAccount int) *queue {
 	return q
 }
 
-func countByAccount(tasks []*task) map[string]int {
+func countByAccount(tasks []*writeTask) map[string]int {
 	accounts := map[string]int{}
 	for _, t := range tasks {
 		accounts[t.account]++
@@ -60,9 +60,9 @@ func TestQueue_SplitsLargeBacklogAcrossWorkers(t *testing.T) {
 
 func TestWriter_ReportsOutcomeBeforeNextWriteStarts(t *testing.T) {
 	w := New(Options{})
-	var started []*task
-	first := &task{account: "a", onDone: func(outcome) { started, _ = w.queue.takeBatch(1<<20, 1000) }}
-	second := &task{account: "a"}
+	var started []*writeTask
+	first := &writeTask{account: "a", onDone: func(taskResult) { started, _ = w.queue.takeBatch(1<<20, 1000) }}
+	second := &writeTask{account: "a"}
 	if err := w.queue.push(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestWriter_ReportsOutcomeBeforeNextWriteStarts(t *testing.T) {
 	if err := w.queue.push(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
-	w.finishTasks(tasks, make([]outcome, len(tasks)))
+	w.finishTasks(tasks, make([]taskResult, len(tasks)))
 	if len(started) > 0 {
 		t.Error("another worker took the account's next write before the previous outcome was reported")
 	}

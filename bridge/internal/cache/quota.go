@@ -21,9 +21,9 @@ const recountInterval = 30 * time.Second
 // rows that accounts share, and views traverse links. Every put is counted as new without a query. Only when this
 // estimate exceeds the limit are the stored rows counted and compared with the write, so a well-behaved account causes
 // no extra queries.
-type quotas struct {
-	applications, links int
-	policy              func(account string) *linkv1.CachePolicy
+type quotaTracker struct {
+	maxApplications, maxLinks int
+	policyFor                 func(account string) *linkv1.CachePolicy
 
 	mu       sync.Mutex
 	accounts map[string]*accountUsage
@@ -33,8 +33,8 @@ type quotas struct {
 type accountUsage struct {
 	applications, links quotaCounter
 	// policy is the policy from which kinds was built.
-	policy *linkv1.CachePolicy
-	kinds  *kindFilter
+	policy     *linkv1.CachePolicy
+	kindFilter *kindFilter
 }
 
 // quotaCounter is an upper bound of the number of applications or links in an account.
@@ -47,32 +47,32 @@ type quotaCounter struct {
 }
 
 // usageFor returns an account's usage, creating it if needed. The caller must hold c.mu.
-func (c *quotas) usageFor(account string) *accountUsage {
+func (c *quotaTracker) usageFor(account string) *accountUsage {
 	u := c.accounts[account]
 	if u == nil {
-		policy := c.policy(account)
-		u = &accountUsage{policy: policy, kinds: newKindFilter(policy)}
+		policy := c.policyFor(account)
+		u = &accountUsage{policy: policy, kindFilter: newKindFilter(policy)}
 		c.accounts[account] = u
 	}
 	return u
 }
 
 // refreshPolicy rebuilds the account's allowed kinds if its policy has changed.
-func (c *quotas) refreshPolicy(account string) {
-	policy := c.policy(account)
+func (c *quotaTracker) refreshPolicy(account string) {
+	policy := c.policyFor(account)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if u := c.usageFor(account); !proto.Equal(u.policy, policy) {
-		u.policy, u.kinds = policy, newKindFilter(policy)
+		u.policy, u.kindFilter = policy, newKindFilter(policy)
 	}
 }
 
 // checkKinds returns an error if the account may not store one of the types.
-func (c *quotas) checkKinds(account string, types ...cats.Type) error {
+func (c *quotaTracker) checkKinds(account string, types ...cats.Type) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range types {
-		if err := c.usageFor(account).kinds.admit(t); err != nil {
+		if err := c.usageFor(account).kindFilter.admit(t); err != nil {
 			return err
 		}
 	}
@@ -84,40 +84,40 @@ func (w *Writer) FilterCachedTypes(account string, types []string) []string {
 	w.quotas.refreshPolicy(account)
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
-	kinds := w.quotas.usageFor(account).kinds
+	kinds := w.quotas.usageFor(account).kindFilter
 	return slices.DeleteFunc(types, func(t string) bool { return !kinds.includes(cats.Type(t)) })
 }
 
 // quota is a per-account limit on one class of items.
-type quota struct {
+type quotaDefinition struct {
 	limit       int
 	description string
-	matches     func(*item) bool
+	matches     func(*writeItem) bool
 	counter     func(*accountUsage) *quotaCounter
 	// count returns the number of stored items, and findExisting returns the identities of the given items that are
 	// already stored.
 	count        func(ctx context.Context, account string) (int, error)
-	findExisting func(ctx context.Context, items []*item) (map[string]bool, error)
+	findExisting func(ctx context.Context, items []*writeItem) (map[string]bool, error)
 }
 
-func (w *Writer) quotaDefinitions() []quota {
-	return []quota{
-		{w.quotas.applications, "applications (cache.maximumApplications)", func(it *item) bool {
+func (w *Writer) quotaDefinitions() []quotaDefinition {
+	return []quotaDefinition{
+		{w.quotas.maxApplications, "applications (cache.maximumApplications)", func(it *writeItem) bool {
 			return it.link == nil && it.typ == cats.Applications
 		},
 			func(u *accountUsage) *quotaCounter { return &u.applications }, w.countApplications, w.existingRows},
-		{w.quotas.links, "links (cache.maximumLinks)", func(it *item) bool { return it.link != nil },
+		{w.quotas.maxLinks, "links (cache.maximumLinks)", func(it *writeItem) bool { return it.link != nil },
 			func(u *accountUsage) *quotaCounter { return &u.links }, w.countLinks, w.existingLinks},
 	}
 }
 
 // enforceQuotas rejects the items of a task that exceed the account's quotas. The caller must call the functions in
 // t.cleanups when the task ends.
-func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
+func (w *Writer) enforceQuotas(ctx context.Context, t *writeTask) {
 	for _, c := range w.quotaDefinitions() {
-		var puts []*item
+		var puts []*writeItem
 		for i := range t.items {
-			if it := &t.items[i]; it.put && c.matches(it) {
+			if it := &t.items[i]; it.isPut && c.matches(it) {
 				puts = append(puts, it)
 			}
 		}
@@ -135,10 +135,10 @@ func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
 		}
 		accepted := t.items[:0:0]
 		for i := range t.items {
-			if it := &t.items[i]; it.put && c.matches(it) && overQuota[it.identity()] {
+			if it := &t.items[i]; it.isPut && c.matches(it) && overQuota[it.identity()] {
 				t.rejected = append(t.rejected,
 					it.rejection(t.account, t.epoch, fmt.Sprintf("the account has reached its limit of %d %s", c.limit, c.description)))
-				t.bytes -= it.size()
+				t.sizeBytes -= it.size()
 				continue
 			}
 			accepted = append(accepted, t.items[i])
@@ -149,25 +149,25 @@ func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
 
 // findOverQuota returns the identities of the items that exceed the quota, and the number of items that it admitted as
 // new.
-func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, puts []*item) (overQuota map[string]bool,
-	admitted int) {
-	full, recount := w.tryReserve(account, c, len(puts))
+func (w *Writer) findOverQuota(ctx context.Context, account string, c quotaDefinition,
+	puts []*writeItem) (overQuota map[string]bool, admitted int) {
+	full, recount := w.tryReserveQuota(account, c, len(puts))
 	if !full {
 		return nil, len(puts)
 	}
 	if recount {
 		total, err := c.count(ctx, account)
 		if err != nil {
-			return nil, w.forceReserve(account, c, len(puts)) // the write will handle the same database error
+			return nil, w.forceReserveQuota(account, c, len(puts)) // the write will handle the same database error
 		}
-		w.recordCount(account, c, total)
-		if full, _ = w.tryReserve(account, c, len(puts)); !full {
+		w.recordStoredCount(account, c, total)
+		if full, _ = w.tryReserveQuota(account, c, len(puts)); !full {
 			return nil, len(puts)
 		}
 	}
 	existing, err := c.findExisting(ctx, puts)
 	if err != nil {
-		return nil, w.forceReserve(account, c, len(puts))
+		return nil, w.forceReserveQuota(account, c, len(puts))
 	}
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
@@ -196,7 +196,7 @@ func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, put
 
 // tryReserve reserves quota for n items. If they do not fit, full is true, and recount reports whether a new count is
 // due.
-func (w *Writer) tryReserve(account string, c quota, n int) (full, recount bool) {
+func (w *Writer) tryReserveQuota(account string, c quotaDefinition, n int) (full, recount bool) {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
 	q := c.counter(w.quotas.usageFor(account))
@@ -209,7 +209,7 @@ func (w *Writer) tryReserve(account string, c quota, n int) (full, recount bool)
 }
 
 // forceReserve reserves quota for n items, even if that exceeds the limit.
-func (w *Writer) forceReserve(account string, c quota, n int) int {
+func (w *Writer) forceReserveQuota(account string, c quotaDefinition, n int) int {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
 	q := c.counter(w.quotas.usageFor(account))
@@ -218,7 +218,7 @@ func (w *Writer) forceReserve(account string, c quota, n int) int {
 	return n
 }
 
-func (w *Writer) recordCount(account string, c quota, total int) {
+func (w *Writer) recordStoredCount(account string, c quotaDefinition, total int) {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
 	q := c.counter(w.quotas.usageFor(account))
@@ -226,7 +226,7 @@ func (w *Writer) recordCount(account string, c quota, total int) {
 }
 
 func (w *Writer) countApplications(ctx context.Context, account string) (int, error) {
-	return w.countGroups(ctx, account, []*linkv1.Group{{Type: string(cats.Applications)}})
+	return w.countRowGroupEntries(ctx, account, []*linkv1.Group{{Type: string(cats.Applications)}})
 }
 
 func (w *Writer) countLinks(ctx context.Context, account string) (int, error) {
@@ -240,10 +240,11 @@ func (w *Writer) countLinks(ctx context.Context, account string) (int, error) {
 			linkGroups = append(linkGroups, g)
 		}
 	}
-	return w.countGroups(ctx, account, linkGroups)
+	return w.countRowGroupEntries(ctx, account, linkGroups)
 }
 
-func (w *Writer) countGroups(ctx context.Context, account string, groups []*linkv1.Group) (total int, err error) {
+func (w *Writer) countRowGroupEntries(ctx context.Context, account string, groups []*linkv1.Group) (total int,
+	err error) {
 	for _, g := range groups {
 		count, _, err := w.Digest(ctx, account, g, VerifyNever)
 		if err != nil {
@@ -254,7 +255,7 @@ func (w *Writer) countGroups(ctx context.Context, account string, groups []*link
 	return total, nil
 }
 
-func (w *Writer) existingRows(ctx context.Context, items []*item) (map[string]bool, error) {
+func (w *Writer) existingRows(ctx context.Context, items []*writeItem) (map[string]bool, error) {
 	existing := map[string]bool{}
 	byTable := map[string][]store.Row{}
 	for _, it := range items {
@@ -274,7 +275,7 @@ func (w *Writer) existingRows(ctx context.Context, items []*item) (map[string]bo
 	return existing, nil
 }
 
-func (w *Writer) existingLinks(ctx context.Context, items []*item) (map[string]bool, error) {
+func (w *Writer) existingLinks(ctx context.Context, items []*writeItem) (map[string]bool, error) {
 	existing := map[string]bool{}
 	byTable := map[string][]string{}
 	for _, it := range items {

@@ -42,17 +42,17 @@ func (w *Writer) Digest(ctx context.Context, account string, g *linkv1.Group, mo
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
 	var d store.Digest
 	if rel == "" {
-		d, err = w.digests.fetch(ctx, w.rowTable(t), false, w.agentName(account, t))
+		d, err = w.digestBatcher.fetch(ctx, w.rowTable(t), false, w.agentName(account, t))
 	} else {
-		d, err = w.digests.fetch(ctx, w.linkTable(t), true, w.relAgentName(account, rel))
+		d, err = w.digestBatcher.fetch(ctx, w.linkTable(t), true, w.relAgentName(account, rel))
 	}
 	w.verifyLimiter.SetLimit(rate.Limit(w.opts.VerifyRate / max(w.opts.BridgeCount(), 1)))
 	if err != nil || d.Count == 0 || mode == VerifyNever || mode == VerifyRateLimited &&
 		!w.verifyLimiter.AllowN(time.Now(), int(min(d.Count, math.MaxInt32))) {
 		return d.Count, d.XOR, err
 	}
-	w.metrics.verified.Add(float64(d.Count))
-	return w.verifiedDigest(ctx, account, g)
+	w.metrics.verifiedEntries.Add(float64(d.Count))
+	return w.recomputeDigest(ctx, account, g)
 }
 
 // Digests returns the digest of each account's rows of a type, based on the stored hashes. It does not wait for
@@ -76,7 +76,7 @@ func (w *Writer) Digests(ctx context.Context, accounts []string, t cats.Type) (m
 }
 
 // verifiedDigest computes the digest from the content of the rows, instead of trusting the stored hashes.
-func (w *Writer) verifiedDigest(ctx context.Context, account string, g *linkv1.Group) (count, xor uint64, err error) {
+func (w *Writer) recomputeDigest(ctx context.Context, account string, g *linkv1.Group) (count, xor uint64, err error) {
 	entries, err := w.readEntries(ctx, account, g)
 	for _, e := range entries {
 		count++
@@ -108,7 +108,7 @@ func (w *Writer) Entries(ctx context.Context, account string, g *linkv1.Group) (
 }
 
 // entry is the key and hash of one stored row or link.
-type entry struct {
+type storedEntry struct {
 	key  string
 	hash uint64
 }
@@ -118,26 +118,26 @@ const editedLinkHash = 1
 
 // maxEntryReaders limits the concurrent reads of whole groups. After an upgrade of all agents, most groups differ by a
 // row, and connections must remain available for heartbeats.
-const maxEntryReaders = 4
+const maxConcurrentEntryReads = 4
 
-func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Group) ([]entry, error) {
+func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Group) ([]storedEntry, error) {
 	select {
-	case w.readerSlots <- struct{}{}:
-		defer func() { <-w.readerSlots }()
+	case w.entryReadSlots <- struct{}{}:
+		defer func() { <-w.entryReadSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
 	if rel == "" {
 		found, err := w.opts.Store.RowEntries(ctx, w.rowTable(t), w.agentName(account, t))
-		entries := make([]entry, len(found))
+		entries := make([]storedEntry, len(found))
 		for i, e := range found {
-			entries[i] = entry{key: entryKey(account, t, e.ID), hash: e.Hash}
+			entries[i] = storedEntry{key: entryKeyFromRowID(account, t, e.ID), hash: e.Hash}
 		}
 		return entries, err
 	}
 	found, err := w.opts.Store.LinkEntries(ctx, w.linkTable(t), w.relAgentName(account, rel))
-	entries := make([]entry, len(found))
+	entries := make([]storedEntry, len(found))
 	for i, l := range found {
 		entries[i].key = l.UUID
 		if l.RelType != string(rel) || cats.LinkID(account, l.ID, l.RelID) != l.UUID {
@@ -149,7 +149,7 @@ func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Grou
 
 // entryKey returns the snapshot key for a row ID. A row that does not belong to the account and type keeps its ID in
 // the key, so that it can be swept.
-func entryKey(account string, t cats.Type, id string) string {
+func entryKeyFromRowID(account string, t cats.Type, id string) string {
 	owner, key, err := cats.ParseID(id)
 	if err != nil || key.Type != t || t != cats.Applications && owner != account {
 		return foreignIDPrefix + id
@@ -158,7 +158,7 @@ func entryKey(account string, t cats.Type, id string) string {
 }
 
 // entryID is the inverse of entryKey.
-func entryID(account string, t cats.Type, entry string) (string, error) {
+func rowIDFromEntryKey(account string, t cats.Type, entry string) (string, error) {
 	if id, foreign := strings.CutPrefix(entry, foreignIDPrefix); foreign {
 		return id, nil
 	}
@@ -174,7 +174,7 @@ func (w *Writer) waitForWrites(ctx context.Context, account string) error {
 	if w.queue.isIdle(account) {
 		return nil
 	}
-	_, err := w.submitAndWait(ctx, &task{account: account, barrier: true})
+	_, err := w.submitAndWait(ctx, &writeTask{account: account, isBarrier: true})
 	return err
 }
 
@@ -199,12 +199,12 @@ func (w *Writer) StoredGroups(ctx context.Context, account string) ([]*linkv1.Gr
 }
 
 // findAccountTables returns the tables that contain rows or links of the account, with the type of each table.
-func (w *Writer) findAccountTables(ctx context.Context, account string) (map[store.Probe]cats.Type, error) {
+func (w *Writer) findAccountTables(ctx context.Context, account string) (map[store.TableProbe]cats.Type, error) {
 	probes, err := w.loadProbes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	tables := map[store.Probe]cats.Type{}
+	tables := map[store.TableProbe]cats.Type{}
 	// A statement with a few hundred SELECTs is still fast.
 	for part := range slices.Chunk(probes, 200) {
 		found, err := w.opts.Store.ProbeAccount(ctx, account, part)

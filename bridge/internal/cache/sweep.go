@@ -22,7 +22,7 @@ const sweepBatchSize = 500
 func (w *Writer) Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int,
 	err error) {
 	account := fence.Account
-	items := make([]item, 0, len(keys))
+	items := make([]writeItem, 0, len(keys))
 	for _, key := range keys {
 		it, err := w.newSweepItem(account, g, key)
 		if err != nil {
@@ -33,24 +33,24 @@ func (w *Writer) Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, 
 	return w.deleteItems(ctx, fence, items)
 }
 
-func (w *Writer) newSweepItem(account string, g *linkv1.Group, key string) (item, error) {
+func (w *Writer) newSweepItem(account string, g *linkv1.Group, key string) (writeItem, error) {
 	t := cats.Type(g.GetType())
-	it := item{typ: t, relType: g.GetRelType(), entryKey: key}
+	it := writeItem{typ: t, relType: g.GetRelType(), entryKey: key}
 	if it.relType != "" {
 		it.link = &store.Link{UUID: key}
 		return it, nil
 	}
-	id, err := entryID(account, t, key)
+	id, err := rowIDFromEntryKey(account, t, key)
 	it.row = store.Row{ID: id, Agent: w.agentName(account, t)}
 	return it, err
 }
 
 // deleteItems submits deletions in batches and waits for them.
-func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []item) (deleted int, err error) {
+func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []writeItem) (deleted int, err error) {
 	for part := range slices.Chunk(items, sweepBatchSize) {
-		t := &task{account: fence.Account, holder: fence.Holder, epoch: fence.Epoch, items: part}
+		t := &writeTask{account: fence.Account, holder: fence.Holder, epoch: fence.Epoch, items: part}
 		for i := range part {
-			t.bytes += part[i].size()
+			t.sizeBytes += part[i].size()
 		}
 		o, err := w.submitAndWait(ctx, t)
 		deleted += o.deleted
@@ -68,7 +68,7 @@ func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []ite
 func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv1.Group) (deleted int, err error) {
 	account := fence.Account
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
-	return w.deleteUntilEmpty(ctx, fence, func() ([]item, error) {
+	return w.deleteUntilEmpty(ctx, fence, func() ([]writeItem, error) {
 		if rel == "" {
 			rows, err := w.opts.Store.RowsOfOtherAgents(ctx, w.rowTable(t), account, w.agentName(account, t),
 				sweepBatchSize)
@@ -83,8 +83,8 @@ func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv
 
 // deleteUntilEmpty deletes the items that find returns until it returns none. It cannot rely on a transaction's count
 // of deleted rows, because writes of other accounts share the transaction.
-func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find func() ([]item, error)) (deleted int,
-	err error) {
+func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find func() ([]writeItem, error)) (
+	deleted int, err error) {
 	for first := ""; ; {
 		items, err := find()
 		if err != nil || len(items) == 0 {
@@ -177,7 +177,7 @@ func (w *Writer) tableType(ctx context.Context, table string) (cats.Type, error)
 // polling and are kept.
 func (w *Writer) Remove(ctx context.Context, account string) (deleted int, err error) {
 	epoch, _, err := w.opts.Store.Attach(ctx, account, "", 0)
-	if err != nil || w.removals.isRepeat(account, epoch) {
+	if err != nil || w.removals.isAlreadyRemoved(account, epoch) {
 		return 0, err
 	}
 	w.invalidateLayout()
@@ -219,7 +219,7 @@ func (r *removalHistory) record(account string, epoch uint64) {
 
 // isRepeat reports whether epoch directly follows a completed removal, which means that the account was not attached in
 // between.
-func (r *removalHistory) isRepeat(account string, epoch uint64) bool {
+func (r *removalHistory) isAlreadyRemoved(account string, epoch uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, ok := r.epochs[account]
@@ -245,9 +245,9 @@ func (w *Writer) checkReattached(ctx context.Context, account string) error {
 	return nil
 }
 
-func (w *Writer) removeFromTable(ctx context.Context, fence store.Fence, probe store.Probe, t cats.Type) (deleted int,
-	err error) {
-	return w.deleteUntilEmpty(ctx, fence, func() ([]item, error) {
+func (w *Writer) removeFromTable(ctx context.Context, fence store.Fence, probe store.TableProbe,
+	t cats.Type) (deleted int, err error) {
+	return w.deleteUntilEmpty(ctx, fence, func() ([]writeItem, error) {
 		if probe.RelType == "" {
 			rows, err := w.opts.Store.RowsOfAccount(ctx, probe.Table, fence.Account, sweepBatchSize)
 			return rowItems(t, rows), err
@@ -257,18 +257,18 @@ func (w *Writer) removeFromTable(ctx context.Context, fence store.Fence, probe s
 	})
 }
 
-func rowItems(t cats.Type, rows []store.Row) []item {
-	items := make([]item, len(rows))
+func rowItems(t cats.Type, rows []store.Row) []writeItem {
+	items := make([]writeItem, len(rows))
 	for i, r := range rows {
-		items[i] = item{typ: t, row: r, entryKey: r.ID}
+		items[i] = writeItem{typ: t, row: r, entryKey: r.ID}
 	}
 	return items
 }
 
-func linkItems(t cats.Type, rel string, links []store.Link) []item {
-	items := make([]item, len(links))
+func linkItems(t cats.Type, rel string, links []store.Link) []writeItem {
+	items := make([]writeItem, len(links))
 	for i := range links {
-		items[i] = item{typ: t, relType: rel, link: &links[i], entryKey: links[i].UUID}
+		items[i] = writeItem{typ: t, relType: rel, link: &links[i], entryKey: links[i].UUID}
 	}
 	return items
 }

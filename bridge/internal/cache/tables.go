@@ -15,13 +15,13 @@ const maxTables = limits.Tables
 // knownTables caches which tables exist, so that the database is queried once for each.
 type knownTables struct {
 	mu    sync.Mutex
-	known map[string]bool
+	names map[string]bool
 }
 
 // ensure creates the missing tables for changes, the row table and link table together, as Clouddriver does. It creates
 // no tables for a type that has only deletions, and returns the row table names of those types instead.
-func (k *knownTables) ensure(ctx context.Context, s *store.Store, changes []store.TableChange) (missing map[string]bool,
-	err error) {
+func (k *knownTables) createMissing(ctx context.Context, s *store.Store, changes []store.TableChange) (
+	missing map[string]bool, err error) {
 	missing = map[string]bool{}
 	for _, c := range changes {
 		if known, _ := k.lookup(c.RowTable); known {
@@ -49,21 +49,21 @@ func (k *knownTables) ensure(ctx context.Context, s *store.Store, changes []stor
 func (k *knownTables) lookup(name string) (known, canAdd bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.known[name], len(k.known) < maxTables
+	return k.names[name], len(k.names) < maxTables
 }
 
 func (k *knownTables) add(name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.known == nil {
-		k.known = map[string]bool{}
+	if k.names == nil {
+		k.names = map[string]bool{}
 	}
-	k.known[name] = true
+	k.names[name] = true
 }
 
 // reset clears the cache. Call it when a table was dropped unexpectedly.
 func (k *knownTables) reset() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.known = nil
+	k.names = nil
 }

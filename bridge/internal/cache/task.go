@@ -9,59 +9,59 @@ import (
 )
 
 // task is a write that has been converted to database rows and links.
-type task struct {
+type writeTask struct {
 	account    string
 	holder     string
 	epoch      uint64
-	items      []item
-	bytes      int
+	items      []writeItem
+	sizeBytes  int
 	enqueuedAt time.Time
 	// rejected lists the changes that failed validation before the write was queued.
 	rejected []*linkv1.Rejected
 	// barrier is true for a task that writes nothing and finishes once the account's earlier tasks have finished.
-	barrier bool
-	onDone  func(outcome)
+	isBarrier bool
+	onDone    func(taskResult)
 	// cleanups are called when the task finishes, regardless of its outcome.
 	cleanups []func()
 }
 
-func (t *task) fence() store.Fence {
+func (t *writeTask) fence() store.Fence {
 	return store.Fence{Account: t.account, Holder: t.holder, Epoch: t.epoch}
 }
 
 // outcome is the result of a task.
-type outcome struct {
+type taskResult struct {
 	rejected []*linkv1.Rejected
 	deleted  int
 	err      error
 }
 
 // item is a new state of one row or one link.
-type item struct {
-	typ  cats.Type // the type of the row, or of the link's source
-	put  bool
-	row  store.Row // unused if link is set
-	link *store.Link
+type writeItem struct {
+	typ   cats.Type // the type of the row, or of the link's source
+	isPut bool
+	row   store.Row // unused if link is set
+	link  *store.Link
 	// relType and entryKey identify the item to the agent in rejections.
 	relType  string
 	entryKey string
 }
 
 // identity returns a key that is equal for all states of the same row or link.
-func (i *item) identity() string {
+func (i *writeItem) identity() string {
 	if i.link != nil {
 		return i.link.UUID
 	}
 	return string(i.typ) + " " + i.row.ID + " " + i.row.Agent
 }
 
-func (i *item) size() int {
+func (i *writeItem) size() int {
 	// overhead is the approximate statement size of a row without its body.
 	const overhead = 256
 	return len(i.row.Body) + overhead
 }
 
-func (i *item) rejection(account string, epoch uint64, reason string) *linkv1.Rejected {
+func (i *writeItem) rejection(account string, epoch uint64, reason string) *linkv1.Rejected {
 	return &linkv1.Rejected{
 		Account: account, Epoch: epoch, Key: i.entryKey, Reason: reason,
 		Group: &linkv1.Group{Type: string(i.typ), RelType: i.relType},
@@ -79,8 +79,8 @@ var typesWithLowercaseNames = func() map[cats.Type]bool {
 }()
 
 // tableChanges groups the latest state of each item by table. The tasks of an account must be in order.
-func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.TableChange {
-	last := map[string]*item{}
+func (w *Writer) tableChanges(tasks []*writeTask, fenced map[string]bool) []store.TableChange {
+	last := map[string]*writeItem{}
 	order := make([]string, 0, len(tasks))
 	for _, t := range tasks {
 		if fenced[t.account] {
@@ -108,11 +108,11 @@ func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.Tab
 			byType[it.typ] = c
 		}
 		switch {
-		case it.link != nil && it.put:
+		case it.link != nil && it.isPut:
 			c.PutLinks = append(c.PutLinks, *it.link)
 		case it.link != nil:
 			c.DeleteLinks = append(c.DeleteLinks, it.link.UUID)
-		case it.put:
+		case it.isPut:
 			c.Put = append(c.Put, it.row)
 		default:
 			c.Delete = append(c.Delete, it.row)
@@ -126,10 +126,10 @@ func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.Tab
 }
 
 // collisionRejections returns rejections for the task's rows that collided with an existing ID under the collation.
-func collisionRejections(t *task, rows []store.Row) (list []*linkv1.Rejected) {
+func collisionRejections(t *writeTask, rows []store.Row) (list []*linkv1.Rejected) {
 	for _, r := range rows {
 		for i := range t.items {
-			if it := &t.items[i]; it.put && it.link == nil && it.row.ID == r.ID && it.row.Agent == r.Agent {
+			if it := &t.items[i]; it.isPut && it.link == nil && it.row.ID == r.ID && it.row.Agent == r.Agent {
 				list = append(list, it.rejection(t.account, t.epoch,
 					"the ID conflicts with an existing row in MySQL (the names differ only in case or accents)"))
 				break

@@ -27,7 +27,7 @@ func TestKindAndTableLimits_HoldAtTenTimesTheLimit(t *testing.T) {
 			tables.add(name)
 		}
 	}
-	if len(tables.known) != limits.Tables {
-		t.Errorf("%d tables were created, want %d", len(tables.known), limits.Tables)
+	if len(tables.names) != limits.Tables {
+		t.Errorf("%d tables were created, want %d", len(tables.names), limits.Tables)
 	}
 }

@@ -56,16 +56,16 @@ type Options struct {
 // Writer writes Clouddriver's cache tables. It is safe for concurrent use, and makes progress only while Run is
 // running.
 type Writer struct {
-	opts    Options
-	queue   *queue
-	digests *digestBatcher
+	opts          Options
+	queue         *queue
+	digestBatcher *digestBatcher
 	// readerSlots is a semaphore for reads of whole groups.
-	readerSlots chan struct{}
-	tables      knownTables
-	removals    removalHistory
+	entryReadSlots chan struct{}
+	tables         knownTables
+	removals       removalHistory
 	// customResources is updated by the account registry.
 	customResources customResourceIndex
-	quotas          *quotas
+	quotas          *quotaTracker
 	metrics         *metrics
 	// verifyLimiter limits how many full rows digests read, as opposed to only an index.
 	verifyLimiter *rate.Limiter
@@ -73,8 +73,8 @@ type Writer struct {
 	layoutMu sync.Mutex
 	layout   tableLayout
 	// writtenGroups has a writtenGroup key for each group that this writer has stored.
-	writtenGroups  sync.Map
-	layoutOutdated atomic.Bool
+	writtenRowGroups sync.Map
+	layoutOutdated   atomic.Bool
 }
 
 // New returns a Writer.
@@ -96,16 +96,16 @@ func New(opts Options) *Writer {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
 	w := &Writer{
-		opts:        opts,
-		queue:       newQueue(opts.MaxQueueBytes, opts.MaxQueueChanges, opts.Workers),
-		digests:     newDigestBatcher(),
-		readerSlots: make(chan struct{}, maxEntryReaders),
-		removals:    removalHistory{epochs: map[string]uint64{}},
-		quotas: &quotas{
-			applications: cmp.Or(opts.MaxApplications, 10_000),
-			links:        cmp.Or(opts.MaxLinks, 5_000_000),
-			policy:       opts.Policy,
-			accounts:     map[string]*accountUsage{},
+		opts:           opts,
+		queue:          newQueue(opts.MaxQueueBytes, opts.MaxQueueChanges, opts.Workers),
+		digestBatcher:  newDigestBatcher(),
+		entryReadSlots: make(chan struct{}, maxConcurrentEntryReads),
+		removals:       removalHistory{epochs: map[string]uint64{}},
+		quotas: &quotaTracker{
+			maxApplications: cmp.Or(opts.MaxApplications, 10_000),
+			maxLinks:        cmp.Or(opts.MaxLinks, 5_000_000),
+			policyFor:       opts.Policy,
+			accounts:        map[string]*accountUsage{},
 		},
 	}
 	// Start with an empty token bucket, because all groups are compared at the same time when a bridge starts.
@@ -147,7 +147,7 @@ func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) err
 			f()
 		}
 	}
-	t.onDone = func(o outcome) {
+	t.onDone = func(o taskResult) {
 		release()
 		done(Result{Rejected: o.rejected, Err: o.err})
 	}
@@ -159,17 +159,17 @@ func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) err
 }
 
 // submitAndWait queues a task and waits for its outcome.
-func (w *Writer) submitAndWait(ctx context.Context, t *task) (outcome, error) {
-	result := make(chan outcome, 1)
-	t.onDone = func(o outcome) { result <- o }
+func (w *Writer) submitAndWait(ctx context.Context, t *writeTask) (taskResult, error) {
+	result := make(chan taskResult, 1)
+	t.onDone = func(o taskResult) { result <- o }
 	if err := w.queue.push(ctx, t); err != nil {
-		return outcome{}, err
+		return taskResult{}, err
 	}
 	select {
 	case o := <-result:
 		return o, o.err
 	case <-ctx.Done():
-		return outcome{}, ctx.Err()
+		return taskResult{}, ctx.Err()
 	}
 }
 
@@ -180,17 +180,17 @@ func (w *Writer) Run(ctx context.Context) error {
 		group.Go(func() error { return w.runWorker(ctx) })
 	}
 	for range maxDigestQueries {
-		group.Go(func() error { return w.digests.run(ctx, w.opts.Store) })
+		group.Go(func() error { return w.digestBatcher.run(ctx, w.opts.Store) })
 	}
 	err := group.Wait()
 	w.queue.stop()
-	w.digests.stop()
+	w.digestBatcher.stop()
 	return err
 }
 
 // Totals returns how many rows and links were committed since the start.
 func (w *Writer) Totals() (rows, links uint64) {
-	return w.metrics.rowsPut.Load(), w.metrics.linksPut.Load()
+	return w.metrics.totalRows.Load(), w.metrics.totalLinks.Load()
 }
 
 // agentName returns the value of the agent column for the account's rows of a type.

@@ -46,17 +46,17 @@ func (list *AccountPolicies) decode(r *decoder, n *yaml.Node, path string) {
 	*list = decodeList(r, n, path, func(item *yaml.Node, fieldPath string) AccountPolicy {
 		var p AccountPolicy
 		r.decodeMapping(item, fieldPath, fieldDecoders{
-			"accounts": r.fieldInto("a list of patterns", &p.Accounts),
+			"accounts": r.decoderFor("a list of patterns", &p.Accounts),
 			"logLevel": func(fieldPath string, n *yaml.Node) {
 				r.decodeValue(n, fieldPath, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
-				if !logLevels[p.LogLevel] {
+				if !validLogLevels[p.LogLevel] {
 					r.addProblem(n, "%s: invalid value %q: must be one of debug, info, warn, error", fieldPath, p.LogLevel)
 				}
 			},
 			"limits": func(fieldPath string, n *yaml.Node) { r.decodeLimits(n, fieldPath, &p.Limits) },
 		})
-		r.validatePatterns(item, fieldPath, p.Accounts)
+		r.validateAccountPatterns(item, fieldPath, p.Accounts)
 		return p
 	})
 }
@@ -86,15 +86,15 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 	})
 }
 
-var logLevels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
+var validLogLevels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
 
 // validatePatterns reports an empty list and invalid account name patterns.
-func (r *decoder) validatePatterns(n *yaml.Node, path string, patterns []string) {
+func (r *decoder) validateAccountPatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
 		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
 	}
 	for _, pattern := range patterns {
-		if !accountPattern.MatchString(pattern) {
+		if !accountGlobRegexp.MatchString(pattern) {
 			r.addProblem(n, "%s.accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", path, pattern)
 		}
 	}
@@ -108,7 +108,7 @@ func (s *Scan) validate() (problems []error) {
 		patterns []string
 	}{{"stored", s.Stored}, {"configured", s.Configured}, {"except", s.Except}} {
 		for _, pattern := range list.patterns {
-			if !accountPattern.MatchString(pattern) {
+			if !accountGlobRegexp.MatchString(pattern) {
 				problems = append(
 					problems,
 					fmt.Errorf(

@@ -11,10 +11,10 @@ import (
 )
 
 // missingSettingError reports that a required setting has no value.
-type missingSettingError struct{ path, fix string }
+type missingSettingError struct{ path, hint string }
 
 func (e missingSettingError) Error() string {
-	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.fix, findKey(e.path).Environment())
+	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.hint, findKey(e.path).Environment())
 }
 
 // CheckResult is the result of Check.

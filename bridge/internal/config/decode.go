@@ -80,7 +80,7 @@ type fieldDecoder = func(path string, value *yaml.Node)
 type fieldDecoders = map[string]fieldDecoder
 
 // fieldInto returns a decoder that stores a value in into. want describes the expected type in error messages.
-func (r *decoder) fieldInto(want string, into any) fieldDecoder {
+func (r *decoder) decoderFor(want string, into any) fieldDecoder {
 	return func(path string, n *yaml.Node) { r.decodeValue(n, path, want, into) }
 }
 

@@ -74,9 +74,9 @@ func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []G
 	for _, err := range g.Validate(earlier) {
 		r.addProblem(n, "%s.%v", path, err)
 	}
-	r.validatePatterns(n, path, g.Accounts)
+	r.validateAccountPatterns(n, path, g.Accounts)
 	if len(g.Except) > 0 {
-		r.validatePatterns(n, path+".except", g.Except)
+		r.validateAccountPatterns(n, path+".except", g.Except)
 	}
 }
 

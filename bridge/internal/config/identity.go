@@ -28,11 +28,11 @@ func (list *CertificateRules) decode(r *decoder, n *yaml.Node, path string) {
 	*list = decodeList(r, n, path, func(item *yaml.Node, fieldPath string) identity.CertificateRule {
 		var rule identity.CertificateRule
 		r.decodeMapping(item, fieldPath, fieldDecoders{
-			"accounts": r.fieldInto("a list of patterns", &rule.Accounts),
-			"subject":  r.fieldInto("a list of regular expressions", &rule.Subject),
-			"issuer":   r.fieldInto("a list of regular expressions", &rule.Issuer),
-			"dns":      r.fieldInto("a list of patterns", &rule.DNS),
-			"uri":      r.fieldInto("a list of patterns", &rule.URI),
+			"accounts": r.decoderFor("a list of patterns", &rule.Accounts),
+			"subject":  r.decoderFor("a list of regular expressions", &rule.Subject),
+			"issuer":   r.decoderFor("a list of regular expressions", &rule.Issuer),
+			"dns":      r.decoderFor("a list of patterns", &rule.DNS),
+			"uri":      r.decoderFor("a list of patterns", &rule.URI),
 		})
 		if err := rule.Compile(); err != nil {
 			r.addProblem(item, "%s: %w", fieldPath, err)
@@ -48,8 +48,8 @@ func (list *ServiceAccountRules) decode(r *decoder, n *yaml.Node, path string) {
 	*list = decodeList(r, n, path, func(item *yaml.Node, fieldPath string) identity.TokenRule {
 		var rule identity.TokenRule
 		fields := issuerFields(r, &rule)
-		fields["subjects"] = r.fieldInto("a list of patterns", &rule.Values)
-		fields["accounts"] = r.fieldInto("a list of patterns", &rule.Accounts)
+		fields["subjects"] = r.decoderFor("a list of patterns", &rule.Values)
+		fields["accounts"] = r.decoderFor("a list of patterns", &rule.Accounts)
 		r.decodeMapping(item, fieldPath, fields)
 		if err := rule.Check(); err != nil {
 			r.addProblem(item, "%s: %w", fieldPath, err)
@@ -65,10 +65,10 @@ func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
 	*list = decodeList(r, n, path, func(item *yaml.Node, fieldPath string) identity.TokenRule {
 		rule := identity.TokenRule{Claim: "groups"}
 		fields := issuerFields(r, &rule)
-		fields["claim"] = r.fieldInto("a claim name", &rule.Claim)
-		fields["values"] = r.fieldInto("a list of patterns", &rule.Values)
-		fields["role"] = r.fieldInto("a role", &rule.Role)
-		fields["accounts"] = r.fieldInto("a list of patterns", &rule.Accounts)
+		fields["claim"] = r.decoderFor("a claim name", &rule.Claim)
+		fields["values"] = r.decoderFor("a list of patterns", &rule.Values)
+		fields["role"] = r.decoderFor("a role", &rule.Role)
+		fields["accounts"] = r.decoderFor("a list of patterns", &rule.Accounts)
 		r.decodeMapping(item, fieldPath, fields)
 		err := rule.Check()
 		if rule.Role == "" {
@@ -83,7 +83,7 @@ func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
 
 // issuerFields returns the decoders for the fields that all token rules share.
 func issuerFields(r *decoder, rule *identity.TokenRule) fieldDecoders {
-	stringField := func(into *string) fieldDecoder { return r.fieldInto("a string", into) }
+	stringField := func(into *string) fieldDecoder { return r.decoderFor("a string", into) }
 	return fieldDecoders{
 		"issuer": stringField(&rule.Issuer), "audience": stringField(&rule.Audience), "jwks": stringField(&rule.JWKS),
 		"jwksFile": stringField(&rule.JWKSFile),

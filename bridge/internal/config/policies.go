@@ -46,8 +46,8 @@ func (c *Cache) Policy(account string, matches func(pattern, name string) bool) 
 }
 
 var (
-	accountPattern = regexp.MustCompile(`^[A-Za-z0-9._*-]+$`)
-	kindPattern    = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
+	accountGlobRegexp = regexp.MustCompile(`^[A-Za-z0-9._*-]+$`)
+	kindRegexp        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
 
 // decodeCachePolicies decodes the value of cache.policies.
@@ -55,11 +55,11 @@ func (r *decoder) decodeCachePolicies(n *yaml.Node) []CachePolicy {
 	return decodeList(r, n, "cache.policies", func(item *yaml.Node, fieldPath string) CachePolicy {
 		var p CachePolicy
 		r.decodeMapping(item, fieldPath, fieldDecoders{
-			"accounts":             r.fieldInto("a list of patterns", &p.Accounts),
-			"kinds":                r.fieldInto("a list of kinds", &p.Kinds),
-			"omitKinds":            r.fieldInto("a list of kinds", &p.OmitKinds),
-			"all":                  r.fieldInto("true or false", &p.All),
-			"onlySpinnakerManaged": r.fieldInto("true or false", &p.OnlySpinnakerManaged),
+			"accounts":             r.decoderFor("a list of patterns", &p.Accounts),
+			"kinds":                r.decoderFor("a list of kinds", &p.Kinds),
+			"omitKinds":            r.decoderFor("a list of kinds", &p.OmitKinds),
+			"all":                  r.decoderFor("true or false", &p.All),
+			"onlySpinnakerManaged": r.decoderFor("true or false", &p.OnlySpinnakerManaged),
 			"customResources": func(fieldPath string, n *yaml.Node) {
 				p.CustomResources = decodeList(r, n, fieldPath, r.decodeCustomResource)
 			},
@@ -75,13 +75,13 @@ func (r *decoder) decodeCachePolicies(n *yaml.Node) []CachePolicy {
 func (r *decoder) decodeCustomResource(n *yaml.Node, path string) CustomResource {
 	c := CustomResource{Namespaced: true} // Clouddriver's default
 	r.decodeMapping(n, path, fieldDecoders{
-		"kubernetesKind": r.fieldInto("a kind", &c.KubernetesKind),
-		"spinnakerKind":  r.fieldInto("a Spinnaker kind", &c.SpinnakerKind),
-		"deployPriority": r.fieldInto("a number", &c.DeployPriority),
-		"versioned":      r.fieldInto("true or false", &c.Versioned),
-		"namespaced":     r.fieldInto("true or false", &c.Namespaced),
+		"kubernetesKind": r.decoderFor("a kind", &c.KubernetesKind),
+		"spinnakerKind":  r.decoderFor("a Spinnaker kind", &c.SpinnakerKind),
+		"deployPriority": r.decoderFor("a number", &c.DeployPriority),
+		"versioned":      r.decoderFor("true or false", &c.Versioned),
+		"namespaced":     r.decoderFor("true or false", &c.Namespaced),
 	})
-	if !kindPattern.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
+	if !kindRegexp.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
 		r.addProblem(n, `%s.kubernetesKind: invalid value %q: must include the API group, as in "CronTab.stable.example.com"`, path,
 			c.KubernetesKind)
 	}
@@ -90,10 +90,10 @@ func (r *decoder) decodeCustomResource(n *yaml.Node, path string) CustomResource
 
 func (r *decoder) decodeCachingPolicy(n *yaml.Node, path string) (c CachingPolicy) {
 	r.decodeMapping(n, path, fieldDecoders{
-		"kubernetesKind":     r.fieldInto("a kind", &c.KubernetesKind),
-		"maxEntriesPerAgent": r.fieldInto("a positive integer", &c.MaxEntriesPerAgent),
+		"kubernetesKind":     r.decoderFor("a kind", &c.KubernetesKind),
+		"maxEntriesPerAgent": r.decoderFor("a positive integer", &c.MaxEntriesPerAgent),
 	})
-	if !kindPattern.MatchString(c.KubernetesKind) {
+	if !kindRegexp.MatchString(c.KubernetesKind) {
 		r.addProblem(n, `%s.kubernetesKind: invalid kind %q; use a name such as "pod" or "CronTab.stable.example.com"`, path,
 			c.KubernetesKind)
 	}
@@ -104,13 +104,13 @@ func (r *decoder) decodeCachingPolicy(n *yaml.Node, path string) (c CachingPolic
 }
 
 func (r *decoder) validateCachePolicy(n *yaml.Node, path string, p *CachePolicy) {
-	r.validatePatterns(n, path, p.Accounts)
+	r.validateAccountPatterns(n, path, p.Accounts)
 	if p.All && len(p.Kinds) > 0 {
 		r.addProblem(n, `%s: "all: true" and "kinds" are mutually exclusive; remove one of them`, path)
 	}
 	for field, kinds := range map[string][]string{"kinds": p.Kinds, "omitKinds": p.OmitKinds} {
 		for _, kind := range kinds {
-			if !kindPattern.MatchString(kind) {
+			if !kindRegexp.MatchString(kind) {
 				r.addProblem(n, `%s.%s: invalid kind %q; use a name such as "deployment" or "CronTab.stable.example.com"`, path, field,
 					kind)
 			}

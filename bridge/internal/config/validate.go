@@ -171,7 +171,7 @@ func (c *Config) validate() (problems []error) {
 	if c.Operations.Retention <= 0 {
 		addProblem("operations.retention: invalid value %s: must be greater than 0", c.Operations.Retention)
 	}
-	if l := c.Log.Level; !logLevels[l] {
+	if l := c.Log.Level; !validLogLevels[l] {
 		addProblem("log.level: invalid value %q: must be one of debug, info, warn, error", l)
 	}
 	if f := c.Log.Format; f != "json" && f != "text" {

@@ -209,7 +209,7 @@ func redemptionError(id string, r store.RedeemResult, uses int) error {
 		return revokedTokenError(id)
 	case store.RedeemExpired:
 		return &AuthError{Reason: expiredTokenError(id).Error(), enrollmentClosed: true}
-	case store.RedeemUsedUp:
+	case store.RedeemExhausted:
 		return &AuthError{enrollmentClosed: true,
 			Reason: fmt.Sprintf(
 				"the enrollment token %s has reached its use limit of %d; "+

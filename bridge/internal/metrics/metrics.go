@@ -36,7 +36,7 @@ type Sources struct {
 	Scan          *scan.Scanner
 	Sessions      *session.Service
 	AgentMetrics  *agentmetrics.Store
-	PluginCallers *plugin.Callers
+	PluginCallers *plugin.CallTracker
 	History       *operations.History
 	Runner        *operations.CountingRunner
 }

@@ -10,15 +10,15 @@ import (
 )
 
 // Callers tracks the plugin calls in progress. A running Clouddriver always has at least one, its account stream.
-type Callers struct {
+type CallTracker struct {
 	mu       sync.Mutex
 	inFlight int
 	// idle is closed while inFlight is 0, and idleSince is when inFlight last became 0.
 	idle      chan struct{}
 	idleSince time.Time
 	// everCalled is true after the first call, and version is the plugin version that was last reported.
-	everCalled bool
-	version    string
+	everCalled    bool
+	pluginVersion string
 	// earliestExpiry describes the certificate that expires first among those that remote plugins present.
 	earliestExpiry atomic.Pointer[certificateExpiry]
 }
@@ -37,21 +37,21 @@ type Activity struct {
 }
 
 // Activity returns a summary of the plugin's calls.
-func (c *Callers) Activity() Activity {
+func (c *CallTracker) Activity() Activity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Activity{Active: c.inFlight > 0, EverActive: c.everCalled, Since: c.idleSince, Version: c.version}
+	return Activity{Active: c.inFlight > 0, EverActive: c.everCalled, Since: c.idleSince, Version: c.pluginVersion}
 }
 
 // NewCallers returns a record without calls. It is separate from Server because components that the server depends on
 // read it.
-func NewCallers() *Callers {
-	c := &Callers{idle: make(chan struct{}), idleSince: time.Now()}
+func NewCallTracker() *CallTracker {
+	c := &CallTracker{idle: make(chan struct{}), idleSince: time.Now()}
 	close(c.idle)
 	return c
 }
 
-func (c *Callers) track(next http.Handler) http.Handler {
+func (c *CallTracker) track(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.beginCall(r.UserAgent())
 		defer c.endCall()
@@ -59,19 +59,19 @@ func (c *Callers) track(next http.Handler) http.Handler {
 	})
 }
 
-func (c *Callers) beginCall(userAgent string) {
+func (c *CallTracker) beginCall(userAgent string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.everCalled = true
 	if version, ok := strings.CutPrefix(userAgent, userAgentPrefix); ok {
-		c.version = version
+		c.pluginVersion = version
 	}
 	if c.inFlight++; c.inFlight == 1 {
 		c.idle = make(chan struct{})
 	}
 }
 
-func (c *Callers) endCall() {
+func (c *CallTracker) endCall() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.inFlight--; c.inFlight == 0 {
@@ -80,7 +80,7 @@ func (c *Callers) endCall() {
 	}
 }
 
-func (c *Callers) idleState() (idle <-chan struct{}, since time.Time) {
+func (c *CallTracker) idleState() (idle <-chan struct{}, since time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.idle, c.idleSince
@@ -90,13 +90,13 @@ func (c *Callers) idleState() (idle <-chan struct{}, since time.Time) {
 // the commands of a task, so d must be at least a few seconds.
 func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 	for {
-		idle, _ := s.callers.idleState()
+		idle, _ := s.callTracker.idleState()
 		select {
 		case <-idle:
 		case <-ctx.Done():
 			return
 		}
-		current, since := s.callers.idleState()
+		current, since := s.callTracker.idleState()
 		if current != idle {
 			continue // A new call started in the meantime.
 		}
@@ -115,4 +115,4 @@ func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 }
 
 // Connected reports whether a plugin has a call in progress.
-func (c *Callers) Connected() bool { return c.Activity().Active }
+func (c *CallTracker) Connected() bool { return c.Activity().Active }

@@ -11,9 +11,9 @@ import (
 
 func TestWaitForIdle_ReturnsAfterIdlePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{callers: NewCallers()}
+		s := &Server{callTracker: NewCallTracker()}
 		call := func(duration time.Duration) {
-			handler := s.callers.track(http.HandlerFunc(func(http.ResponseWriter,
+			handler := s.callTracker.track(http.HandlerFunc(func(http.ResponseWriter,
 				*http.Request) {
 				time.Sleep(duration)
 			}))
@@ -40,8 +40,8 @@ func TestWaitForIdle_ReturnsAfterIdlePeriod(t *testing.T) {
 
 func TestWaitForIdle_StopsAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{callers: NewCallers()}
-		s.callers.beginCall("")
+		s := &Server{callTracker: NewCallTracker()}
+		s.callTracker.beginCall("")
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
 		defer cancel()
 		start := time.Now()

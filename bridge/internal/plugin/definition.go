@@ -79,17 +79,17 @@ func accountDefinition(a call.Account) map[string]any {
 		"checkPermissionsOnStartup": false,
 		"metrics":                   d.GetMetrics(),
 	}
-	setString(m, "environment", d.GetEnvironment())
-	setString(m, "accountType", d.GetAccountType())
-	setString(m, "namingStrategy", d.GetNamingStrategy())
-	setStrings(m, "namespaces", d.GetNamespaces())
-	setStrings(m, "omitNamespaces", d.GetOmitNamespaces())
-	setStrings(m, "kinds", d.GetKinds())
-	setStrings(m, "omitKinds", d.GetOmitKinds())
-	setStrings(m, "requiredGroupMembership", d.GetRequiredGroupMembership())
-	setTrue(m, "onlySpinnakerManaged", d.GetOnlySpinnakerManaged())
-	setTrue(m, "debug", d.GetDebug())
-	setTrue(m, "cacheAllApplicationRelationships", d.GetCacheAllApplicationRelationships())
+	setIfNotEmpty(m, "environment", d.GetEnvironment())
+	setIfNotEmpty(m, "accountType", d.GetAccountType())
+	setIfNotEmpty(m, "namingStrategy", d.GetNamingStrategy())
+	setListIfNotEmpty(m, "namespaces", d.GetNamespaces())
+	setListIfNotEmpty(m, "omitNamespaces", d.GetOmitNamespaces())
+	setListIfNotEmpty(m, "kinds", d.GetKinds())
+	setListIfNotEmpty(m, "omitKinds", d.GetOmitKinds())
+	setListIfNotEmpty(m, "requiredGroupMembership", d.GetRequiredGroupMembership())
+	setIfTrue(m, "onlySpinnakerManaged", d.GetOnlySpinnakerManaged())
+	setIfTrue(m, "debug", d.GetDebug())
+	setIfTrue(m, "cacheAllApplicationRelationships", d.GetCacheAllApplicationRelationships())
 	if permissions := d.GetPermissions(); len(permissions) > 0 {
 		p := map[string]any{}
 		for authorization, roles := range permissions {
@@ -113,8 +113,8 @@ func accountDefinition(a call.Account) map[string]any {
 	if raw := d.GetRawResources(); raw != nil {
 		// KubernetesRawResourceProvider (1.28 to 2026.3) filters cached resources with these expressions.
 		config := map[string]any{}
-		setStrings(config, "kindExpressions", raw.GetKindExpressions())
-		setStrings(config, "omitKindExpressions", raw.GetOmitKindExpressions())
+		setListIfNotEmpty(config, "kindExpressions", raw.GetKindExpressions())
+		setListIfNotEmpty(config, "omitKindExpressions", raw.GetOmitKindExpressions())
 		m["rawResourcesEndpointConfig"] = config
 	}
 	if resources := mergeCustomResources(d.GetCustomResources(), a.Facts.GetCustomResources()); len(resources) > 0 {
@@ -183,24 +183,24 @@ func customResourceDefinition(r *linkv1.CustomResource, priority string) map[str
 		"versioned":      r.GetVersioned(),
 		"namespaced":     r.GetNamespaced(),
 	}
-	setString(m, "spinnakerKind", r.GetSpinnakerKind())
-	setString(m, "deployPriority", priority)
+	setIfNotEmpty(m, "spinnakerKind", r.GetSpinnakerKind())
+	setIfNotEmpty(m, "deployPriority", priority)
 	return m
 }
 
-func setString(m map[string]any, key, value string) {
+func setIfNotEmpty(m map[string]any, key, value string) {
 	if value != "" {
 		m[key] = value
 	}
 }
 
-func setStrings(m map[string]any, key string, values []string) {
+func setListIfNotEmpty(m map[string]any, key string, values []string) {
 	if len(values) > 0 {
 		m[key] = toAnySlice(values)
 	}
 }
 
-func setTrue(m map[string]any, key string, value bool) {
+func setIfTrue(m map[string]any, key string, value bool) {
 	if value {
 		m[key] = true
 	}

@@ -23,8 +23,8 @@ const (
 	// maxFrameBytes is the protocol's limit for one frame of output.
 	maxFrameBytes = 64 << 10
 	// defaultTimeout is Clouddriver's default for jobs.local.timeout-minutes.
-	defaultTimeout = 10 * time.Minute
-	maxTimeout     = limits.OperationTimeout
+	defaultOperationTimeout = 10 * time.Minute
+	maxOperationTimeout     = limits.OperationTimeout
 	// accountLoadTimeout is how long a command waits for a newly started bridge to load its account.
 	accountLoadTimeout = 5 * time.Second
 )
@@ -37,7 +37,7 @@ func (s *Server) Execute(ctx context.Context, request *connect.Request[clouddriv
 		defer func() { <-s.operationSlots }()
 	default:
 		return connect.NewError(connect.CodeResourceExhausted,
-			fmt.Errorf("the command was not started because %d commands are already running", maxOperations))
+			fmt.Errorf("the command was not started because %d commands are already running", maxConcurrentOperations))
 	}
 	m, out := request.Msg, &frameWriter{stream: stream}
 	if m.GetAccount() == "" {
@@ -80,9 +80,9 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	}})
 	outcome, err := s.runWithRecover(ctx, m.GetAccount(), op, mutation, out)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = &timeoutError{account: m.GetAccount(), timeout: timeout, mutation: mutation, err: err}
+		err = &timeoutError{account: m.GetAccount(), timeout: timeout, isMutation: mutation, err: err}
 	}
-	return commandResult{op: op, mutation: mutation, outcome: outcome, err: err}
+	return commandResult{op: op, isMutation: mutation, outcome: outcome, err: err}
 }
 
 // waitForAccount looks up an account, and waits up to timeout while the bridge is still loading accounts. complete
@@ -128,11 +128,11 @@ func (s *Server) runWithRecover(ctx context.Context, account string, op *linkv1.
 // operationTimeout returns how long the operation may take. kubectl's --request-timeout applies to each request, so it
 // limits a whole read. A mutation may need several requests and must not be interrupted between them.
 func operationTimeout(m *clouddriverv1.ExecuteRequest, mutation bool) time.Duration {
-	timeout := maxTimeout
-	if ms := m.GetTimeoutMs(); ms < uint64(maxTimeout.Milliseconds()) {
+	timeout := maxOperationTimeout
+	if ms := m.GetTimeoutMs(); ms < uint64(maxOperationTimeout.Milliseconds()) {
 		timeout = time.Duration(ms) * time.Millisecond
 	}
-	timeout = cmp.Or(timeout, defaultTimeout)
+	timeout = cmp.Or(timeout, defaultOperationTimeout)
 	if request := kubectl.RequestTimeout(m.GetArguments()); request > 0 && !mutation {
 		timeout = min(timeout, request)
 	}
@@ -141,12 +141,12 @@ func operationTimeout(m *clouddriverv1.ExecuteRequest, mutation bool) time.Durat
 
 // commandResult is the outcome of a command.
 type commandResult struct {
-	op       *linkv1.Operation
-	mutation bool
-	outcome  *linkv1.Outcome
-	err      error
+	op         *linkv1.Operation
+	isMutation bool
+	outcome    *linkv1.Outcome
+	err        error
 	// scope is set for a planning read.
-	scope call.ReadScope
+	readScope call.ReadScope
 }
 
 // sendResult sends the output that kubectl would have printed, followed by the Exit frame.
@@ -155,8 +155,8 @@ func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, s
 	stdout, stderr, code := kubectl.Render(r.op, r.outcome, r.err)
 	// A resumed command has already started, so it is never reported as killed.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !isNamespaceList(r.op) && m.GetResume() == "" &&
-		kubectl.IsRetryable(r.mutation, r.outcome, isNotStarted(r.err))}
-	exit.Shared, exit.NeedsMember = r.scope == call.SharedRead, r.scope == call.NeedsMember
+		kubectl.IsRetryable(r.isMutation, r.outcome, isNotStarted(r.err))}
+	exit.Shared, exit.NeedsMember = r.readScope == call.SharedRead, r.readScope == call.NeedsMember
 	s.opts.Log.Debug("command finished", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
 		"killed", exit.Killed,
 		"duration", time.Since(started), "user", m.GetUser(), "execution", m.GetExecution())
@@ -188,15 +188,15 @@ func isNotStarted(err error) bool {
 
 // timeoutError means that a command had no result by its deadline.
 type timeoutError struct {
-	account  string
-	timeout  time.Duration
-	mutation bool
-	err      error
+	account    string
+	timeout    time.Duration
+	isMutation bool
+	err        error
 }
 
 func (o *timeoutError) Error() string {
 	text := fmt.Sprintf("no result from account %q within %s", o.account, o.timeout)
-	if o.mutation {
+	if o.isMutation {
 		text += " (outcome unknown); the cluster may have been changed, so check the resource before you retry"
 	}
 	return text
@@ -205,7 +205,7 @@ func (o *timeoutError) Error() string {
 func (o *timeoutError) Unwrap() error { return o.err }
 
 // NotStarted is always true for reads, which are safe to retry whether or not they started.
-func (o *timeoutError) NotStarted() bool { return !o.mutation || isNotStarted(o.err) }
+func (o *timeoutError) NotStarted() bool { return !o.isMutation || isNotStarted(o.err) }
 
 // isNamespaceList reports whether op is the namespace list that Clouddriver requests for each account at load time and
 // in its health check. Clouddriver repeats this request after 30s anyway, so it is not marked as retryable: backing off

@@ -260,7 +260,7 @@ func TestExecute_RecoversFromPanic(t *testing.T) {
 
 func TestOperationTimeout_IsCapped(t *testing.T) {
 	for requested, want := range map[time.Duration]time.Duration{10 * limits.OperationTimeout: limits.OperationTimeout,
-		time.Minute: time.Minute, 0: defaultTimeout} {
+		time.Minute: time.Minute, 0: defaultOperationTimeout} {
 		if got := operationTimeout(&clouddriverv1.ExecuteRequest{TimeoutMs: uint64(requested.Milliseconds())},
 			true); got != want {
 			t.Errorf("requested %s: got %s, want %s", requested, got, want)

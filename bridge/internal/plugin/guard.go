@@ -18,11 +18,11 @@ import (
 // guard rejects every request that is not from the plugin. A browser or another program on the host lacks the secret or
 // the certificate. A client that was tricked into a request, by a web page or by DNS rebinding, fails the host, method
 // or content type check.
-func (s *Server) guard(next http.Handler) http.Handler {
+func (s *Server) requirePluginCaller(next http.Handler) http.Handler {
 	writer := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		recordRejection := func(reason string) {
-			s.rejections.Inc()
+			s.rejectedRequests.Inc()
 			s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", reason)
 		}
 		reject := func(status int, text string) {
@@ -71,7 +71,7 @@ func (s *Server) authenticate(r *http.Request) (identity.Identity, error) {
 		}
 		caller, err := s.opts.Remote.Identify(r.Context(), chain)
 		if err == nil {
-			s.callers.recordExpiry(caller)
+			s.callTracker.recordExpiry(caller)
 		}
 		return caller, err
 	}

@@ -10,16 +10,16 @@ import (
 // The plugin sends these request headers with GetStatus once Clouddriver's web server has started. Like the plugin's
 // version in User-Agent, they describe the caller. Older plugins do not send them.
 const (
-	limitHeader         = "Fairlead-Max-Header-Bytes"
-	accountCountHeader  = "Fairlead-Account-Count"
-	accountsBytesHeader = "Fairlead-Accounts-Bytes"
+	maxHeaderBytesHeader = "Fairlead-Max-Header-Bytes"
+	accountCountHeader   = "Fairlead-Account-Count"
+	accountsBytesHeader  = "Fairlead-Accounts-Bytes"
 )
 
 // headerReportTTL spans three status calls, which follow each message of the account stream.
-const headerReportTTL = 3*keepAliveInterval + 2*time.Second
+const headerUsageTTL = 3*keepAliveInterval + 2*time.Second
 
 // HeaderReport is what a Clouddriver reports about the X-SPINNAKER-ACCOUNTS header.
-type HeaderReport struct {
+type HeaderUsage struct {
 	// LimitBytes is the maximum size of all headers of a request to Clouddriver.
 	LimitBytes int
 	// Accounts is the number of accounts of all providers, and Bytes is the length of their comma-separated names.
@@ -27,17 +27,18 @@ type HeaderReport struct {
 }
 
 // headerReports keeps the current report with the lowest limit, because several Clouddrivers can share a bridge.
-type headerReports struct {
-	mu      sync.Mutex
-	report  HeaderReport
-	expires time.Time
+type headerUsageTracker struct {
+	mu        sync.Mutex
+	usage     HeaderUsage
+	expiresAt time.Time
 }
 
 // record ignores a request without a complete report.
-func (r *headerReports) record(header http.Header, now time.Time) {
-	var report HeaderReport
+func (r *headerUsageTracker) record(header http.Header, now time.Time) {
+	var report HeaderUsage
 	for name, field := range map[string]*int{
-		limitHeader: &report.LimitBytes, accountCountHeader: &report.Accounts, accountsBytesHeader: &report.Bytes,
+		maxHeaderBytesHeader: &report.LimitBytes, accountCountHeader: &report.Accounts,
+		accountsBytesHeader: &report.Bytes,
 	} {
 		value, err := strconv.ParseUint(header.Get(name), 10, 31)
 		if err != nil {
@@ -47,22 +48,22 @@ func (r *headerReports) record(header http.Header, now time.Time) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if report.LimitBytes > 0 && (report.LimitBytes <= r.report.LimitBytes || !now.Before(r.expires)) {
-		r.report, r.expires = report, now.Add(headerReportTTL)
+	if report.LimitBytes > 0 && (report.LimitBytes <= r.usage.LimitBytes || !now.Before(r.expiresAt)) {
+		r.usage, r.expiresAt = report, now.Add(headerUsageTTL)
 	}
 }
 
-func (r *headerReports) current(now time.Time) (HeaderReport, bool) {
+func (r *headerUsageTracker) current(now time.Time) (HeaderUsage, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !now.Before(r.expires) {
-		return HeaderReport{}, false
+	if !now.Before(r.expiresAt) {
+		return HeaderUsage{}, false
 	}
-	return r.report, true
+	return r.usage, true
 }
 
 // HeaderReport returns the report of the connected Clouddriver with the lowest limit, and whether there is one.
-func (s *Server) HeaderReport() (HeaderReport, bool) { return s.headers.current(time.Now()) }
+func (s *Server) HeaderUsage() (HeaderUsage, bool) { return s.headerUsage.current(time.Now()) }
 
 // AccountNames returns the names of the accounts and groups that the bridge provides to Clouddriver.
 func (s *Server) AccountNames() []string {

@@ -30,9 +30,9 @@ func statusCaller(t *testing.T) (*Server, func(limit, accounts, bytes string)) {
 func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, call := statusCaller(t)
-		expect := func(want HeaderReport) {
+		expect := func(want HeaderUsage) {
 			t.Helper()
-			if got, ok := s.HeaderReport(); got != want || ok != (want != HeaderReport{}) {
+			if got, ok := s.HeaderUsage(); got != want || ok != (want != HeaderUsage{}) {
 				t.Errorf("got %+v, %t; want %+v", got, ok, want)
 			}
 		}
@@ -40,11 +40,11 @@ func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
 		call("8192", "2", "9")
 		call("8192", "3", "14")
 		call("262144", "3", "14")
-		expect(HeaderReport{LimitBytes: 8192, Accounts: 3, Bytes: 14})
-		time.Sleep(headerReportTTL)
-		expect(HeaderReport{})
+		expect(HeaderUsage{LimitBytes: 8192, Accounts: 3, Bytes: 14})
+		time.Sleep(headerUsageTTL)
+		expect(HeaderUsage{})
 		call("262144", "0", "0")
-		expect(HeaderReport{LimitBytes: 262144})
+		expect(HeaderUsage{LimitBytes: 262144})
 	})
 }
 
@@ -54,7 +54,7 @@ func TestHeaderReport_IgnoresIncompleteReports(t *testing.T) {
 		{"", "", ""}, {"8192", "2", ""}, {"8KB", "2", "9"}, {"0", "2", "9"}, {"8192", "-2", "9"},
 	} {
 		call(values[0], values[1], values[2])
-		if got, ok := s.HeaderReport(); ok {
+		if got, ok := s.HeaderUsage(); ok {
 			t.Errorf("%q: got report %+v, want none", values, got)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// recheckInterval is how often the identity of a caller is revalidated.
-	recheckInterval = time.Second
+	identityCheckInterval = time.Second
 	// expiryWarningPeriod is how long before a certificate expires the warning starts.
 	expiryWarningPeriod = 30 * 24 * time.Hour
 	// expiryRecordTTL is how long a certificate is tracked after it was last presented.
@@ -35,7 +35,7 @@ func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountS
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		tick := time.NewTicker(recheckInterval)
+		tick := time.NewTicker(identityCheckInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -64,7 +64,7 @@ func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountS
 }
 
 // recordExpiry tracks the earliest expiry among the certificates in use.
-func (c *Callers) recordExpiry(caller identity.Identity) {
+func (c *CallTracker) recordExpiry(caller identity.Identity) {
 	if caller.Until.IsZero() {
 		return
 	}
@@ -77,7 +77,7 @@ func (c *Callers) recordExpiry(caller identity.Identity) {
 
 // CertificateExpiry returns the earliest expiry among the certificates that remote plugins present, or the zero time if
 // there are none.
-func (c *Callers) CertificateExpiry() time.Time {
+func (c *CallTracker) CertificateExpiry() time.Time {
 	if e := c.earliestExpiry.Load(); e != nil && time.Since(e.lastSeen) <= expiryRecordTTL {
 		return e.expiresAt
 	}
@@ -85,7 +85,7 @@ func (c *Callers) CertificateExpiry() time.Time {
 }
 
 // ExpiryWarning returns a warning if a remote plugin's certificate expires soon, and "" otherwise.
-func (c *Callers) ExpiryWarning() string {
+func (c *CallTracker) ExpiryWarning() string {
 	e := c.earliestExpiry.Load()
 	if expiresAt := c.CertificateExpiry(); expiresAt.IsZero() || time.Until(expiresAt) >= expiryWarningPeriod {
 		return ""

@@ -123,8 +123,8 @@ func TestRemoteAuth_RequiresPluginCertificate(t *testing.T) {
 		if n := rejectionCount(t, s); (n == 0) != (c.status == 200) {
 			t.Errorf("%s: %v refusals counted", name, n)
 		}
-		if soon := strings.Contains(s.callers.ExpiryWarning(), "expires at"); soon != (c.status == 200) {
-			t.Errorf("%s: problem %q", name, s.callers.ExpiryWarning())
+		if soon := strings.Contains(s.callTracker.ExpiryWarning(), "expires at"); soon != (c.status == 200) {
+			t.Errorf("%s: problem %q", name, s.callTracker.ExpiryWarning())
 		}
 	}
 	// Plain HTTP cannot bypass TLS.

@@ -22,7 +22,7 @@ const (
 )
 
 // Groups runs whole Clouddriver operations on groups.
-type Groups interface {
+type GroupRunner interface {
 	// Rollout sends progress frames and then a plan request or a result. An error means that the plugin should call
 	// again. send is safe for concurrent use.
 	Rollout(ctx context.Context, request *clouddriverv1.RolloutRequest, send func(*clouddriverv1.RolloutResponse)) error
@@ -46,7 +46,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 		defer func() { <-s.operationSlots }()
 	default:
 		return connect.NewError(connect.CodeUnavailable,
-			fmt.Errorf("the request was rejected because %d commands are already running", maxOperations))
+			fmt.Errorf("the request was rejected because %d commands are already running", maxConcurrentOperations))
 	}
 	var sendMu sync.Mutex
 	send := func(frame *clouddriverv1.RolloutResponse) {
@@ -84,10 +84,10 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
 	output io.Writer) commandResult {
 	if mutation {
-		return commandResult{op: op, mutation: true, err: errors.New("cannot run a command that changes a cluster while planning a rollout")}
+		return commandResult{op: op, isMutation: true, err: errors.New("cannot run a command that changes a cluster while planning a rollout")}
 	}
 	outcome, scope, err := s.opts.Groups.PlanningRead(ctx, m.GetAccount(), m.GetPlanning(), op, output)
-	return commandResult{op: op, outcome: outcome, err: err, scope: scope}
+	return commandResult{op: op, outcome: outcome, err: err, readScope: scope}
 }
 
 // ReportTaskPolls implements the service.

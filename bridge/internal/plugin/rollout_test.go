@@ -47,7 +47,8 @@ func (g *fakeGroups) ReportTaskPolls(_ context.Context, tasks []string) error {
 }
 
 // serveGroups sends one request to a server without a network.
-func serveGroups(t *testing.T, groups Groups, request func(*testEndpoint) *http.Request) *httptest.ResponseRecorder {
+func serveGroups(t *testing.T, groups GroupRunner,
+	request func(*testEndpoint) *http.Request) *httptest.ResponseRecorder {
 	t.Helper()
 	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
 	s, response := newTestServer(t, e.secretFile, newFakeRegistry(newAccount("shops")), nil), httptest.NewRecorder()
@@ -57,7 +58,8 @@ func serveGroups(t *testing.T, groups Groups, request func(*testEndpoint) *http.
 }
 
 // streamGroups returns the number of frames of a streaming call, and its error code.
-func streamGroups(t *testing.T, groups Groups, procedure string, message map[string]any) (frames int, code string) {
+func streamGroups(t *testing.T, groups GroupRunner, procedure string, message map[string]any) (frames int,
+	code string) {
 	t.Helper()
 	response := serveGroups(t, groups, func(e *testEndpoint) *http.Request {
 		return e.newStreamRequest(t.Context(), procedure, message)

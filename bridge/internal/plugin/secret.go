@@ -60,7 +60,7 @@ func createSecretFile(file string) error {
 }
 
 // shareWithGroup adds group read permission to the file. Earlier releases created it with mode 0600.
-func (s sharedSecret) shareWithGroup() error {
+func (s sharedSecret) makeGroupReadable() error {
 	const groupRead = 0o040
 	info, err := os.Stat(s.file)
 	if err != nil || info.Mode().Perm()&groupRead != 0 {

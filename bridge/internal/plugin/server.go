@@ -27,7 +27,7 @@ const (
 	// maxRequestBytes limits one request. etcd accepts 1.5 MiB for each resource; lists and base64 encoding need more.
 	maxRequestBytes = limits.RequestBytes
 	// maxOperations limits concurrent operations, and matches the router's limit (link.OperationsConfig.Open).
-	maxOperations = limits.Operations
+	maxConcurrentOperations = limits.Operations
 	// maxConnections allows one connection for each operation, plus the connections that the plugin keeps open.
 	maxConnections = limits.PluginConnections
 	// keepAliveInterval is how often an idle stream sends a message. The plugin considers the bridge dead after 30s of
@@ -54,11 +54,11 @@ type Options struct {
 	Remote   *RemoteAuth
 	Accounts call.Accounts
 	Runner   call.Runner
-	Groups   Groups
+	Groups   GroupRunner
 	// Scanner takes over accounts that are defined in Clouddriver.
 	Scanner AccountScanner
 	// Callers records the plugins that call the server. If it is nil, the server creates its own.
-	Callers *Callers
+	Callers *CallTracker
 	Status  func() Status
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -82,13 +82,13 @@ type Status struct {
 
 // Server serves the plugin's requests.
 type Server struct {
-	opts           Options
-	secret         sharedSecret
-	callers        *Callers
-	headers        headerReports
-	operationSlots chan struct{} // semaphore with one slot for each operation
-	stopping       chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
-	rejections     prometheus.Counter
+	opts             Options
+	secret           sharedSecret
+	callTracker      *CallTracker
+	headerUsage      headerUsageTracker
+	operationSlots   chan struct{} // semaphore with one slot for each operation
+	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
+	rejectedRequests prometheus.Counter
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
@@ -100,14 +100,14 @@ func New(opts Options) (*Server, error) {
 		return nil, fmt.Errorf("plugin.address %q: %w", opts.Address, err)
 	}
 	if opts.Callers == nil {
-		opts.Callers = NewCallers()
+		opts.Callers = NewCallTracker()
 	}
 	s := &Server{
 		opts:           opts,
-		callers:        opts.Callers,
-		operationSlots: make(chan struct{}, maxOperations),
+		callTracker:    opts.Callers,
+		operationSlots: make(chan struct{}, maxConcurrentOperations),
 		stopping:       make(chan struct{}),
-		rejections: prometheus.NewCounter(prometheus.CounterOpts{
+		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "plugin_refused_total",
@@ -115,7 +115,7 @@ func New(opts Options) (*Server, error) {
 		}),
 	}
 	if opts.Metrics != nil {
-		opts.Metrics.MustRegister(s.rejections)
+		opts.Metrics.MustRegister(s.rejectedRequests)
 	}
 	switch {
 	case opts.Remote != nil:
@@ -131,7 +131,7 @@ func New(opts Options) (*Server, error) {
 	if s.secret, err = newSharedSecret(opts.SecretFile); err != nil {
 		return nil, err
 	}
-	if err := s.secret.shareWithGroup(); err != nil {
+	if err := s.secret.makeGroupReadable(); err != nil {
 		// The file may be on a read-only volume, and Clouddriver may run as its owner.
 		opts.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
 			"error", err)
@@ -189,13 +189,13 @@ func (s *Server) Handler() http.Handler {
 			return connect.NewError(connect.CodeInternal, errors.New("internal error in the bridge (see the bridge log)"))
 		}),
 	))
-	return s.guard(s.callers.track(mux))
+	return s.requirePluginCaller(s.callTracker.track(mux))
 }
 
 // GetStatus implements the service.
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
-	s.headers.record(request.Header(), time.Now())
+	s.headerUsage.record(request.Header(), time.Now())
 	status := s.opts.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{
 		Version:           status.Version,

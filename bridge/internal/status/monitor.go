@@ -31,7 +31,7 @@ type Options struct {
 	Registry      *accounts.Registry
 	Sessions      *session.Service
 	Groups        *group.Groups
-	PluginCallers *plugin.Callers
+	PluginCallers *plugin.CallTracker
 	// ConfigInvalid reports whether the last reload rejected the configuration file.
 	ConfigInvalid func() bool
 	// MetricsErr returns the reason why metrics cannot be served, or nil.

@@ -95,7 +95,7 @@ func collectAccounts(list []Account, rows *sql.Rows) ([]Account, error) {
 
 // nextRevision is the SQL expression for an account's next revision. Revisions never decrease, even if an account is
 // deleted and created again.
-const nextRevision = "GREATEST(revision + 1, " + nowExpression + ")"
+const nextRevisionExpression = "GREATEST(revision + 1, " + nowExpression + ")"
 
 // AdmissionFunc decides whether a dynamic account may be stored in the account list. state is the state of its row in
 // fairlead_dynamic, or "" if there is no row, and listed is true if the account is already in the list. It returns the
@@ -158,12 +158,12 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 
 func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 	admission AdmissionFunc) (revision uint64, err error) {
-	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := checkAdmission(ctx, tx, name, admission); err != nil {
 			return err
 		}
 		result, err := tx.ExecContext(ctx,
-			`UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE, revision = `+nextRevision+
+			`UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE, revision = `+nextRevisionExpression+
 				` WHERE name = ?`,
 			declaration, agent, name)
 		if err != nil {
@@ -194,9 +194,9 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 }
 
 // PutFacts stores what an agent reports about an account's cluster. It does not recreate a removed account.
-func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint64, err error) {
-	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
-		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevision+
+func (s *Store) PutClusterInfo(ctx context.Context, name, facts string) (revision uint64, err error) {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
+		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+
 			` WHERE name = ? AND NOT removing`, facts, name); err != nil {
 			return err
 		}
@@ -216,7 +216,7 @@ func (s *Store) PutFacts(ctx context.Context, name, facts string) (revision uint
 // MarkRemoving removes an account from the account list. Its row remains until its cached rows are deleted. It reports
 // whether the account existed.
 func (s *Store) MarkRemoving(ctx context.Context, name string) (bool, error) {
-	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevision+
+	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_account SET removing = TRUE, revision = `+nextRevisionExpression+
 		` WHERE name = ?`, name)
 	if err != nil {
 		return false, fmt.Errorf("cannot remove account %q: %w", name, err)

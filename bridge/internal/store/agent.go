@@ -103,7 +103,7 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 	bySession := map[string]*Agent{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		err := s.eachRow(ctx, `SELECT s.account, s.session, s.bridge, b.address, s.agent, s.instance,
- COALESCE(a.place, ''), a.session IS NOT NULL, NOT (`+aliveCondition+`)
+ COALESCE(a.place, ''), a.session IS NOT NULL, NOT (`+bridgeAliveCondition+`)
  FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge LEFT JOIN fairlead_agent a ON a.session = s.session
  WHERE s.account IN (`+strings.Repeat(",?", len(part))[1:]+`) ORDER BY s.account`, append([]any{heartbeatTimeoutMillis()},
 			toArgs(part)...), func(rows *sql.Rows) error {
@@ -170,7 +170,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 // DeleteSessionAccounts removes accounts from a session and records when they were last seen.
 func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {
-		err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+		err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 			list := strings.Repeat(",?", len(part))[1:]
 			return endSessions(ctx, tx, `s.session = ? AND s.account IN (`+list+`)`,
 				append([]any{session}, toArgs(part)...)...)

@@ -83,7 +83,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 			var dynamic []byte
 			a := ArmoryAccount{SchemaMismatch: mismatch}
 			err := rows.Scan(&name, &dynamic, &status, &zone, &a.Definition, &a.Properties, &host, &version, &reason)
-			a.Name, a.Dynamic, a.Status, a.Zone, a.Host, a.Version, a.Reason = name.String, isTrue(dynamic),
+			a.Name, a.Dynamic, a.Status, a.Zone, a.Host, a.Version, a.Reason = name.String, parseSQLBool(dynamic),
 				status.String, zone.String, host.String, version.String, reason.String
 			list = append(list, a)
 			return err
@@ -98,7 +98,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 }
 
 // isTrue parses a boolean stored as a bit, number or text.
-func isTrue(value []byte) bool {
+func parseSQLBool(value []byte) bool {
 	switch text := strings.ToLower(strings.TrimSpace(string(value))); text {
 	case "", "0", "\x00", "false", "no", "n", "f":
 		return false
@@ -107,7 +107,7 @@ func isTrue(value []byte) bool {
 }
 
 // ArmoryNames lists the names of the Armory Scale Agent's accounts.
-func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
+func (s *Store) ArmoryAccountNames(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT name FROM kubesvc_accounts WHERE name IS NOT NULL`))
 	if IsNoTable(err) || isNoColumn(err) {
 		return nil, nil
@@ -123,7 +123,7 @@ func (s *Store) ArmoryNames(ctx context.Context) ([]string, error) {
 func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[string]bool, error) {
 	served := map[string]bool{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
-		names, err := s.inUseByArmory(ctx, part)
+		names, err := s.filterActiveInArmory(ctx, part)
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +146,7 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 
 // inUseByArmory returns the subset of accounts that are active in the Armory Scale Agent. Earlier versions have no
 // status column, so all their accounts count as active.
-func (s *Store) inUseByArmory(ctx context.Context, accounts []string) ([]string, error) {
+func (s *Store) filterActiveInArmory(ctx context.Context, accounts []string) ([]string, error) {
 	query := `SELECT name FROM kubesvc_accounts WHERE name IN (` + strings.Repeat(",?", len(accounts))[1:] + `)`
 	names, err := collectStrings(s.db.QueryContext(ctx, query+
 		` AND (status IS NULL OR status IN ('', 'ACTIVE', 'ACTIVATING', 'TO_MIGRATE'))`, toArgs(accounts)...))

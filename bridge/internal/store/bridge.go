@@ -13,7 +13,7 @@ const BridgeHeartbeatTimeout = 30 * time.Second
 
 // aliveCondition is the SQL condition for a live bridge, where b is the alias of fairlead_bridge. Its argument is
 // heartbeatTimeoutMillis().
-const aliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
+const bridgeAliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
 func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
 
@@ -35,7 +35,7 @@ func (b Bridge) IsAlive() bool { return b.Age < heartbeatTimeoutMillis() }
 // RegisterBridge records a bridge and its addresses. It ends any sessions that an earlier process of the same name left
 // behind.
 func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
-	return s.inTransaction(ctx, func(tx *sql.Tx) error {
+	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func (s *Store) Heartbeat(ctx context.Context, b Bridge) error {
 
 // UnregisterBridge deletes a bridge with its sessions and agents. If the bridge is still alive, it writes them again.
 func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
-	return s.inTransaction(ctx, func(tx *sql.Tx) error {
+	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
 			return err
 		}

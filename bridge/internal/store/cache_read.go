@@ -19,15 +19,16 @@ type Digest struct {
 // RowDigests returns the digests of the rows of the given agents in a table. An agent without rows has the zero digest.
 // A missing table has no rows.
 func (s *Store) RowDigests(ctx context.Context, table string, agents []string) (map[string]Digest, error) {
-	return s.digests(ctx, rowDigestsStmt, table, agents)
+	return s.queryDigests(ctx, rowDigestsStmt, table, agents)
 }
 
 // LinkDigests is RowDigests for a table of links; rel agents are "TYPE:AGENT".
 func (s *Store) LinkDigests(ctx context.Context, table string, relAgents []string) (map[string]Digest, error) {
-	return s.digests(ctx, linkDigestsStmt, table, relAgents)
+	return s.queryDigests(ctx, linkDigestsStmt, table, relAgents)
 }
 
-func (s *Store) digests(ctx context.Context, st statement, table string, agents []string) (map[string]Digest, error) {
+func (s *Store) queryDigests(ctx context.Context, st statement, table string, agents []string) (map[string]Digest,
+	error) {
 	found := make(map[string]Digest, len(agents))
 	rows, err := s.db.QueryContext(ctx, st.render(table, "?", len(agents)), toArgs(agents)...)
 	if IsNoTable(err) {
@@ -273,7 +274,7 @@ func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
 }
 
 // Probe identifies a table, or one link type within a table, that ProbeAccount searches for an account's data.
-type Probe struct {
+type TableProbe struct {
 	Table string
 	// RelType is the target type of the links. It is empty for a row table.
 	RelType string
@@ -281,8 +282,8 @@ type Probe struct {
 
 // ProbeAccount returns the ID of one of the account's rows or links for each probe that has a match. The tables must
 // exist.
-func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Probe) (map[Probe]string, error) {
-	found := map[Probe]string{}
+func (s *Store) ProbeAccount(ctx context.Context, account string, probes []TableProbe) (map[TableProbe]string, error) {
+	found := map[TableProbe]string{}
 	if len(probes) == 0 {
 		return found, nil
 	}

@@ -83,7 +83,7 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 			return strings.Compare(a.RowTable+a.LinkTable, b.RowTable+b.LinkTable)
 		})
 		for i := range tables {
-			if err := applyTable(ctx, tx, &tables[i], s.isMySQL.Load(), &result); err != nil {
+			if err := applyTableChange(ctx, tx, &tables[i], s.isMySQL.Load(), &result); err != nil {
 				return err
 			}
 		}
@@ -92,8 +92,8 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 	return result, err
 }
 
-func applyTable(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
-	if err := applyRows(ctx, tx, t, lockFirst, result); err != nil {
+func applyTableChange(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
+	if err := applyRowChanges(ctx, tx, t, lockFirst, result); err != nil {
 		return fmt.Errorf("cannot write %s: %w", t.RowTable, err)
 	}
 	if err := deleteCacheLinks(ctx, tx, t, result); err != nil {
@@ -111,7 +111,7 @@ func applyTable(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool,
 // locks on all rows that it has passed, including deleted rows that are not yet purged. In a shared table, deletes and
 // upserts therefore form a single pass in the same order. Any other order would deadlock with the eviction, and
 // Clouddriver's statement would fail.
-func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
+func applyRowChanges(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
 	slices.SortFunc(t.Put, compareRows)
 	slices.SortFunc(t.Delete, compareRows)
 	if t.Shared && lockFirst {
@@ -124,7 +124,7 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 	for len(put)+len(remove) > 0 {
 		deletes, puts := len(remove), len(put)
 		if t.Shared {
-			deletes, puts = nextRunLengths(remove, put)
+			deletes, puts = nextBatchSizes(remove, put)
 		}
 		// Delete first, because a deleted ID may be replaced by an ID that is equal under the collation.
 		if err := deleteCacheRows(ctx, tx, t.RowTable, remove[:deletes], result); err != nil {
@@ -139,7 +139,7 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 		return nil
 	}
 	return forEachAgentBatch(t.Put, func(agent string, rows []Row) error {
-		collided, err := missingRows(ctx, tx, t.RowTable, agent, rows)
+		collided, err := findMissingRows(ctx, tx, t.RowTable, agent, rows)
 		result.Collided = append(result.Collided, collided...)
 		return err
 	})
@@ -148,11 +148,11 @@ func applyRows(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, 
 // nextRunLengths returns how many deletes precede the first upsert, and how many upserts then precede the next delete.
 // If two rows are equal under the collation, the delete comes first regardless of byte order. Otherwise the upsert
 // would match the old row.
-func nextRunLengths(remove, put []Row) (deletes, puts int) {
-	for deletes < len(remove) && (len(put) == 0 || compareKeys(remove[deletes], put[0]) <= 0) {
+func nextBatchSizes(remove, put []Row) (deletes, puts int) {
+	for deletes < len(remove) && (len(put) == 0 || comparePrimaryKeys(remove[deletes], put[0]) <= 0) {
 		deletes++
 	}
-	for puts < len(put) && (deletes == len(remove) || compareKeys(put[puts], remove[deletes]) < 0) {
+	for puts < len(put) && (deletes == len(remove) || comparePrimaryKeys(put[puts], remove[deletes]) < 0) {
 		puts++
 	}
 	return deletes, puts
@@ -204,7 +204,7 @@ func putCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, res
 }
 
 // missingRows returns the rows of an agent for which the table has no exact match of ID and agent.
-func missingRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
+func findMissingRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
 	args := make([]any, 0, len(rows)+2)
 	args = append(args, agent, agent)
 	for _, r := range rows {

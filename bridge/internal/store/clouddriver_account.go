@@ -67,7 +67,7 @@ func (s *Store) PoolStats() map[string]any {
 // revisions.
 func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous ClouddriverAccount, body []byte, actor string,
 	placeholder *string) (replaced bool, err error) {
-	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		replaced = false // reset after an attempt that conflicted
 		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,

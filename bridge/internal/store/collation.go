@@ -13,11 +13,11 @@ import (
 // transaction may deadlock and is retried.
 func compareRows(a, b Row) int {
 	// Among IDs that the server considers equal, the first in byte order is stored.
-	return cmp.Or(compareKeys(a, b), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Agent, b.Agent))
+	return cmp.Or(comparePrimaryKeys(a, b), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Agent, b.Agent))
 }
 
 // compareKeys is compareRows without the byte order tiebreak: rows with the same primary key compare equal.
-func compareKeys(a, b Row) int {
+func comparePrimaryKeys(a, b Row) int {
 	return cmp.Or(compareCollated(a.ID, b.ID), compareCollated(a.Agent, b.Agent))
 }
 
@@ -25,7 +25,7 @@ func compareKeys(a, b Row) int {
 const collationOrder = " `^_-,;:!?.'\"()[]{}@*/\\&#%+<=>|~$0123456789"
 
 // weights maps each ASCII character to its sort weight. The collation ignores characters with weight 0.
-var weights = func() (w [128]uint8) {
+var asciiSortWeights = func() (w [128]uint8) {
 	for i := range len(collationOrder) {
 		w[collationOrder[i]] = uint8(i + 6)
 	}
@@ -46,27 +46,27 @@ func compareCollated(a, b string) int {
 	}
 	i, j := 0, 0
 	for {
-		for i < len(a) && weight(a[i]) == 0 {
+		for i < len(a) && sortWeight(a[i]) == 0 {
 			i++
 		}
-		for j < len(b) && weight(b[j]) == 0 {
+		for j < len(b) && sortWeight(b[j]) == 0 {
 			j++
 		}
 		if i == len(a) || j == len(b) {
 			return cmp.Compare(len(a)-i, len(b)-j)
 		}
-		if c := cmp.Compare(weight(a[i]), weight(b[j])); c != 0 {
+		if c := cmp.Compare(sortWeight(a[i]), sortWeight(b[j])); c != 0 {
 			return c
 		}
 		i, j = i+1, j+1
 	}
 }
 
-func weight(c byte) uint8 {
+func sortWeight(c byte) uint8 {
 	if c >= 0x80 {
 		return c
 	}
-	return weights[c]
+	return asciiSortWeights[c]
 }
 
 func isASCII(s string) bool {

@@ -55,7 +55,7 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 		Scan(&e.Server, &readOnly, &innodbReadOnly, &e.MaximumPacket, &e.Collation); err != nil {
 		return e, err
 	}
-	e.ReadOnly = isOn(readOnly) || isOn(innodbReadOnly)
+	e.ReadOnly = isVariableEnabled(readOnly) || isVariableEnabled(innodbReadOnly)
 	var err error
 	if !e.ReadOnly {
 		if e.Denied, err = s.missingPrivileges(ctx); err != nil {
@@ -77,22 +77,24 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 
 // isOn parses a server variable that is a boolean in most versions and an enum in some: since MariaDB 12.0, read_only
 // is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN.
-func isOn(variable string) bool { return variable != "0" && !strings.EqualFold(variable, "OFF") }
+func isVariableEnabled(variable string) bool {
+	return variable != "0" && !strings.EqualFold(variable, "OFF")
+}
 
 // Server errors for missing privileges.
 const (
-	errDatabaseDenied = 1044 // ER_DBACCESS_DENIED_ERROR
-	errTableDenied    = 1142 // ER_TABLEACCESS_DENIED_ERROR
-	errSpecificDenied = 1227 // ER_SPECIFIC_ACCESS_DENIED_ERROR
+	errDatabaseAccessDenied = 1044 // ER_DBACCESS_DENIED_ERROR
+	errTableAccessDenied    = 1142 // ER_TABLEACCESS_DENIED_ERROR
+	errPrivilegeRequired    = 1227 // ER_SPECIFIC_ACCESS_DENIED_ERROR
 )
 
 func isPrivilegeDenied(err error) bool {
 	n := errorNumber(err)
-	return n == errDatabaseDenied || n == errTableDenied || n == errSpecificDenied
+	return n == errDatabaseAccessDenied || n == errTableAccessDenied || n == errPrivilegeRequired
 }
 
 // privilegeCheck caches the result of the last check of the database user's privileges.
-type privilegeCheck struct {
+type privilegeCache struct {
 	// lock is held during a check, and guards the other fields.
 	lock      chan struct{}
 	checkedAt time.Time
@@ -111,13 +113,13 @@ const (
 // missingPrivileges returns the privileges that the database user lacks, using the cached result if it is recent.
 func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	select {
-	case s.privileges.lock <- struct{}{}:
-		defer func() { <-s.privileges.lock }()
+	case s.privilegeCache.lock <- struct{}{}:
+		defer func() { <-s.privilegeCache.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if !s.privileges.checkedAt.IsZero() && time.Since(s.privileges.checkedAt) < privilegeCheckTTL {
-		return slices.Clone(s.privileges.missing), nil
+	if !s.privilegeCache.checkedAt.IsZero() && time.Since(s.privilegeCache.checkedAt) < privilegeCheckTTL {
+		return slices.Clone(s.privilegeCache.missing), nil
 	}
 	if err := s.dropScratchTables(ctx, scratchTableRetention); err != nil {
 		return nil, err
@@ -126,7 +128,7 @@ func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.privileges.checkedAt, s.privileges.missing = time.Now(), missing
+	s.privilegeCache.checkedAt, s.privilegeCache.missing = time.Now(), missing
 	return slices.Clone(missing), nil
 }
 
@@ -220,7 +222,7 @@ func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 	if _, err := fmt.Sscanf(files[len(files)-1].Name(), "%d_", &latest); err != nil {
 		return 0, err
 	}
-	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaTable).Scan(&stored)
+	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaVersionTable).Scan(&stored)
 	switch {
 	case IsNoTable(err) || errors.Is(err, sql.ErrNoRows):
 		return 0, nil
@@ -232,7 +234,7 @@ func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 
 // IsAccessDenied reports whether the server rejected the user, its password or its access to the database.
 func IsAccessDenied(err error) bool {
-	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseDenied
+	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseAccessDenied
 }
 
 const errAccessDenied = 1045 // ER_ACCESS_DENIED_ERROR

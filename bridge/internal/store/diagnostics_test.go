@@ -6,7 +6,7 @@ import "testing"
 func TestIsOn_ParsesReadOnlyValues(t *testing.T) {
 	for value, want := range map[string]bool{"0": false, "1": true, "OFF": false, "ON": true, "NO_LOCK": true,
 		"NO_LOCK_NO_ADMIN": true} {
-		if isOn(value) != want {
+		if isVariableEnabled(value) != want {
 			t.Errorf("isOn(%q) = %v", value, !want)
 		}
 	}

@@ -117,7 +117,7 @@ func scanDynamicAccount(row interface{ Scan(...any) error }) (DynamicAccount, er
 }
 
 // Kubeconfigs returns the encrypted kubeconfigs of dynamic accounts, and the revision that each belongs to.
-func (s *Store) Kubeconfigs(ctx context.Context, names []string) (encrypted map[string][]byte,
+func (s *Store) EncryptedKubeconfigs(ctx context.Context, names []string) (encrypted map[string][]byte,
 	revisions map[string]uint64, err error) {
 	encrypted, revisions = map[string][]byte{}, map[string]uint64{}
 	for part := range slices.Chunk(names, 100) { // kubeconfigs may be large
@@ -159,7 +159,7 @@ func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[st
 
 // dueExpression is the SQL for the current time plus a delay in milliseconds, or 0 if the delay is negative. It takes
 // the delay as an argument twice.
-const dueExpression = "IF(? < 0, 0, " + nowExpression + " + ?)"
+const dueAtExpression = "IF(? < 0, 0, " + nowExpression + " + ?)"
 
 // CreateDynamicAccount stores a new dynamic account that is due in dueInMillis, or never if that is negative. The
 // database sets its times, version and revision. It returns ErrExists if the name exists, and ErrNameConflict if an
@@ -171,7 +171,7 @@ func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 		return 0, err
 	}
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_dynamic (name, folded, state, zone, place, agent, source, origin, labels, definition, sealed, revision, version, attempt, failures, tried, reason, due, created, changed)
- VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueExpression+`, `+nowExpression+`, `+nowExpression+`)`,
+ VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueAtExpression+`, `+nowExpression+`, `+nowExpression+`)`,
 		d.Name, FoldName(d.Name), d.State, d.Zone, d.Placement, d.Agent, d.Source, d.Origin, labels, d.Definition,
 		encrypted, d.Attempt, d.Failures, failedPlacements, d.Reason, dueInMillis, dueInMillis)
 	if errorNumber(err) == errDuplicateEntry {
@@ -214,7 +214,7 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if err != nil {
 		return false, err
 	}
-	set := `state = ?, zone = ?, place = ?, agent = ?, source = ?, origin = ?, labels = ?, definition = ?, revision = ?, version = version + 1, attempt = ?, failures = ?, tried = ?, reason = ?, former = ?, due = ` + dueExpression
+	set := `state = ?, zone = ?, place = ?, agent = ?, source = ?, origin = ?, labels = ?, definition = ?, revision = ?, version = version + 1, attempt = ?, failures = ?, tried = ?, reason = ?, former = ?, due = ` + dueAtExpression
 	args := []any{d.State, d.Zone, d.Placement, d.Agent, d.Source, d.Origin, labels, d.Definition, d.Revision,
 		d.Attempt, d.Failures, failedPlacements, d.Reason, d.PreviousRevision, dueInMillis, dueInMillis}
 	if stateChanged {

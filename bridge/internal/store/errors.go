@@ -13,38 +13,38 @@ import (
 
 // The server error numbers that the store handles, with their MySQL names.
 const (
-	errDuplicateEntry   = 1062 // ER_DUP_ENTRY
-	errNoSuchTable      = 1146 // ER_NO_SUCH_TABLE
-	errNoSuchColumn     = 1054 // ER_BAD_FIELD_ERROR
-	errPacketTooLarge   = 1153 // ER_NET_PACKET_TOO_LARGE
-	errLockWaitTimeout  = 1205 // ER_LOCK_WAIT_TIMEOUT
-	errDeadlock         = 1213 // ER_LOCK_DEADLOCK
-	errTableExists      = 1050 // ER_TABLE_EXISTS_ERROR
-	errDataTooLong      = 1406 // ER_DATA_TOO_LONG
-	errWrongValue       = 1366 // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
-	errInvalidCharacter = 1300 // ER_INVALID_CHARACTER_STRING
-	errRowTooBig        = 1118 // ER_TOO_BIG_ROWSIZE
-	errCheckMySQL       = 3819 // ER_CHECK_CONSTRAINT_VIOLATED
-	errCheckMariaDB     = 4025 // ER_CONSTRAINT_FAILED
-	errBadField         = 1054 // ER_BAD_FIELD_ERROR
-	errDuplicateColumn  = 1060 // ER_DUP_FIELDNAME
-	errDuplicateKeyName = 1061 // ER_DUP_KEYNAME
-	errSyntax           = 1064 // ER_PARSE_ERROR
-	errInvalidDefault   = 1067 // ER_INVALID_DEFAULT
-	errKeyTooLong       = 1071 // ER_TOO_LONG_KEY
-	errCannotDrop       = 1091 // ER_CANT_DROP_FIELD_OR_KEY
-	errUnknownCharset   = 1115 // ER_UNKNOWN_CHARACTER_SET
-	errUnknownCollation = 1273 // ER_UNKNOWN_COLLATION
-	errGroupConflict    = 3101 // ER_TRANSACTION_ROLLBACK_DURING_COMMIT: group replication
+	errDuplicateEntry           = 1062 // ER_DUP_ENTRY
+	errNoSuchTable              = 1146 // ER_NO_SUCH_TABLE
+	errNoSuchColumn             = 1054 // ER_BAD_FIELD_ERROR
+	errPacketTooLarge           = 1153 // ER_NET_PACKET_TOO_LARGE
+	errLockWaitTimeout          = 1205 // ER_LOCK_WAIT_TIMEOUT
+	errDeadlock                 = 1213 // ER_LOCK_DEADLOCK
+	errTableExists              = 1050 // ER_TABLE_EXISTS_ERROR
+	errDataTooLong              = 1406 // ER_DATA_TOO_LONG
+	errWrongValueForColumn      = 1366 // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
+	errInvalidCharacter         = 1300 // ER_INVALID_CHARACTER_STRING
+	errRowTooBig                = 1118 // ER_TOO_BIG_ROWSIZE
+	errCheckConstraintMySQL     = 3819 // ER_CHECK_CONSTRAINT_VIOLATED
+	errCheckConstraintMariaDB   = 4025 // ER_CONSTRAINT_FAILED
+	errBadField                 = 1054 // ER_BAD_FIELD_ERROR
+	errDuplicateColumn          = 1060 // ER_DUP_FIELDNAME
+	errDuplicateKeyName         = 1061 // ER_DUP_KEYNAME
+	errSyntax                   = 1064 // ER_PARSE_ERROR
+	errInvalidDefault           = 1067 // ER_INVALID_DEFAULT
+	errKeyTooLong               = 1071 // ER_TOO_LONG_KEY
+	errCannotDropColumnOrKey    = 1091 // ER_CANT_DROP_FIELD_OR_KEY
+	errUnknownCharset           = 1115 // ER_UNKNOWN_CHARACTER_SET
+	errUnknownCollation         = 1273 // ER_UNKNOWN_COLLATION
+	errGroupReplicationConflict = 3101 // ER_TRANSACTION_ROLLBACK_DURING_COMMIT: group replication
 
 	// Errors from a server that is shutting down, full or not ready. Read-only errors (1290, 1792, 1836) appear as a
 	// lost connection: the driver closes it, so that the next connection may reach another server.
-	errTooManyConnections = 1040 // ER_CON_COUNT_ERROR
-	errNodeNotReady       = 1047 // ER_UNKNOWN_COM_ERROR, Galera: the node has not joined
-	errShutdown           = 1053 // ER_SERVER_SHUTDOWN
-	errUserConnections    = 1203 // ER_TOO_MANY_USER_CONNECTIONS
-	errInterrupted        = 1317 // ER_QUERY_INTERRUPTED: KILL QUERY
-	errKilled             = 1927 // ER_CONNECTION_KILLED, MariaDB
+	errTooManyConnections     = 1040 // ER_CON_COUNT_ERROR
+	errNodeNotReady           = 1047 // ER_UNKNOWN_COM_ERROR, Galera: the node has not joined
+	errServerShutdown         = 1053 // ER_SERVER_SHUTDOWN
+	errTooManyUserConnections = 1203 // ER_TOO_MANY_USER_CONNECTIONS
+	errQueryInterrupted       = 1317 // ER_QUERY_INTERRUPTED: KILL QUERY
+	errConnectionKilled       = 1927 // ER_CONNECTION_KILLED, MariaDB
 )
 
 // ErrNoTable means that a statement referenced a table that does not exist.
@@ -72,7 +72,7 @@ func isNoColumn(err error) bool { return errorNumber(err) == errNoSuchColumn }
 // IsConflict reports whether a transaction conflicted with another transaction and can be retried immediately.
 func IsConflict(err error) bool {
 	n := errorNumber(err)
-	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupConflict
+	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupReplicationConflict
 }
 
 // IsLockTimeout reports whether a transaction timed out waiting for a lock. The lock may be held for a long time.
@@ -89,8 +89,8 @@ func IsInvalidData(err error) bool {
 		return false
 	}
 	switch e.Number {
-	case errDataTooLong, errWrongValue, errInvalidCharacter, errRowTooBig, errPacketTooLarge, errCheckMySQL,
-		errCheckMariaDB:
+	case errDataTooLong, errWrongValueForColumn, errInvalidCharacter, errRowTooBig, errPacketTooLarge,
+		errCheckConstraintMySQL, errCheckConstraintMariaDB:
 		return true
 	}
 	// SQLSTATE class 22 is "data exception".
@@ -102,8 +102,8 @@ func IsInvalidData(err error) bool {
 // about to add them.
 func isSchemaMismatch(err error) bool {
 	switch errorNumber(err) {
-	case errBadField, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDrop, errUnknownCharset, errRowTooBig,
-		errUnknownCollation:
+	case errBadField, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDropColumnOrKey, errUnknownCharset,
+		errRowTooBig, errUnknownCollation:
 		return true
 	}
 	return isAlreadyExists(err)
@@ -124,7 +124,8 @@ func IsUnavailable(err error) bool {
 		return false
 	}
 	switch errorNumber(err) {
-	case errTooManyConnections, errNodeNotReady, errShutdown, errUserConnections, errInterrupted, errKilled:
+	case errTooManyConnections, errNodeNotReady, errServerShutdown, errTooManyUserConnections, errQueryInterrupted,
+		errConnectionKilled:
 		return true
 	}
 	var netErr net.Error

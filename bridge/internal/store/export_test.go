@@ -53,7 +53,7 @@ type PlanCase struct {
 // PlanCases returns the frequently run statements, each rendered with two list items.
 func PlanCases() []PlanCase {
 	var plans []PlanCase
-	for _, s := range statements {
+	for _, s := range planCheckedStatements {
 		table := "cats_v1_pod"
 		switch {
 		case strings.Contains(s.name, "links"), strings.Contains(s.name, "linked"):
@@ -70,7 +70,8 @@ func PlanCases() []PlanCase {
 		case deleteLinksStmt.name:
 			item = "SELECT ?"
 		}
-		p := PlanCase{Name: s.name, Table: table, SQL: s.render(table, item, 2), Index: s.index, Covering: s.covering}
+		p := PlanCase{Name: s.name, Table: table, SQL: s.render(table, item, 2), Index: s.index,
+			Covering: s.usesCoveringIndex}
 		agent := "account-7/KubernetesCoreCachingAgent[1/1]"
 		prefix := likePrefix("account-7/")
 		if table == "cats_v1_pod_rel" {

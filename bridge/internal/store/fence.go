@@ -59,7 +59,7 @@ func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (Attach
 }
 
 func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
-	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		result = AttachResult{}
 		// INSERT IGNORE would take a shared lock on an existing row, and two attaches would deadlock.
 		if _, err := tx.ExecContext(ctx,
@@ -116,7 +116,7 @@ func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []s
 // there is none.
 func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self string) (bridge string, err error) {
 	err = tx.QueryRowContext(ctx, `SELECT s.bridge FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge
- WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+aliveCondition+` LIMIT 1`,
+ WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+bridgeAliveCondition+` LIMIT 1`,
 		account, holder, self, heartbeatTimeoutMillis()).Scan(&bridge)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil

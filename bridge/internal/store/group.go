@@ -66,7 +66,7 @@ var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
 // CreateGroup stores a new group, or returns ErrGroupChanged if it exists. It deletes the manifests that a configured
 // group of the same name left behind, so that the new group cannot sync that group's Secrets.
 func (s *Store) CreateGroup(ctx context.Context, g Group) error {
-	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
  VALUES (?, ?, ?, `+nowExpression+`)`, g.Name, g.Definition, truncate.Text(g.Actor, 255))
 		if err == nil {
@@ -85,7 +85,7 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 
 // UpdateGroup replaces a group. It returns ErrGroupChanged unless the stored definition is previous.
 func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error {
-	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, g.Name, previous); err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 // DeleteGroup deletes a group and its stored manifests. It returns ErrGroupChanged unless the stored definition is
 // previous.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
-	return s.inTransaction(ctx, func(tx *sql.Tx) error {
+	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {
 			return err
 		}

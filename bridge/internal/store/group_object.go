@@ -11,7 +11,7 @@ import (
 )
 
 // GroupObjectPrefix plus "GROUP/OBJECT" is the secret name of a manifest in a group's desired state.
-const GroupObjectPrefix = "group-object/"
+const GroupObjectSecretPrefix = "group-object/"
 
 // MaxGroupObjects is how many objects PruneGroupObjects keeps for each group.
 const MaxGroupObjects = 1000
@@ -158,7 +158,7 @@ func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name st
 			if err != nil {
 				return wrapGroupObjectError(o, err)
 			}
-			if err := visit(GroupObjectPrefix+o.Group+"/"+o.Object, encrypted); err != nil {
+			if err := visit(GroupObjectSecretPrefix+o.Group+"/"+o.Object, encrypted); err != nil {
 				return err
 			}
 		}

@@ -53,7 +53,7 @@ func testGroupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
 	before, err := s.RowsScanned(t.Context())
 	must.NoError(t, err)
 
-	const name = store.GroupObjectPrefix + "shops/secret/n/0010"
+	const name = store.GroupObjectSecretPrefix + "shops/secret/n/0010"
 	if replaced, err := s.ReplaceSecret(t.Context(), name, []byte("old"), []byte("new")); !replaced || err != nil {
 		t.Errorf("got %t, %v, want the row to be replaced", replaced, err)
 	}

@@ -133,7 +133,7 @@ func testGroupObjects(t *testing.T, d *storetest.DB) {
 	if list, err := s.GroupObjects(ctx, "shops", 1); err != nil || len(list) != 1 || list[0].Object != "service/n/c" {
 		t.Errorf("the last one: %+v, %v", list, err)
 	}
-	const secretName = store.GroupObjectPrefix + "shops/service/n/c"
+	const secretName = store.GroupObjectSecretPrefix + "shops/service/n/c"
 	all := map[string][]byte{}
 	err = s.ForEachEncrypted(ctx, func(name string, content []byte) error {
 		all[name] = content

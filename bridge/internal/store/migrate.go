@@ -19,7 +19,7 @@ var migrations embed.FS
 
 // schemaTable is where goose records the applied migrations. It does not use the default name, because other programs
 // may use goose in Clouddriver's database.
-const schemaTable = "fairlead_schema"
+const schemaVersionTable = "fairlead_schema"
 
 // Migrate upgrades the fairlead_* tables to this version's schema. A lock serializes bridges that start together.
 func (s *Store) Migrate(ctx context.Context) error {
@@ -50,7 +50,7 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		s.log.Warn("database migration is still running; large tables can take several minutes", "database", s.address)
 	}).Stop()
 	provider, err := goose.NewProvider(goose.DialectMySQL, db, files,
-		goose.WithTableName(schemaTable), goose.WithDisableGlobalRegistry(true),
+		goose.WithTableName(schemaVersionTable), goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		// The database has not been contacted yet, so the files are at fault: two have the same number, for example.
@@ -64,13 +64,13 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if err := s.repairSchemaTable(ctx); err != nil {
+	if err := s.repairSchemaVersionTable(ctx); err != nil {
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
 	results, err := provider.Up(ctx)
 	if partial := (*goose.PartialError)(nil); errors.As(err, &partial) && len(partial.Applied) == 0 &&
 		isAlreadyExists(err) {
-		if err = s.completeMigration(ctx, db, files, partial.Failed.Source); err == nil {
+		if err = s.completeInterruptedMigration(ctx, db, files, partial.Failed.Source); err == nil {
 			results, err = provider.Up(ctx)
 		}
 	}
@@ -78,7 +78,7 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	case err != nil && (isSchemaMismatch(err) || strings.Contains(err.Error(), "missing (out-of-order) migration")):
 		return permanentError{
 			fmt.Errorf("cannot migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
-				"revert any manual changes, or restore these tables and %s from a backup", err, schemaTable)}
+				"revert any manual changes, or restore these tables and %s from a backup", err, schemaVersionTable)}
 	case err != nil:
 		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
 	}
@@ -90,21 +90,22 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 
 // repairSchemaTable inserts the initial row that goose requires, in case a bridge was interrupted between creating
 // schemaTable and inserting that row.
-func (s *Store) repairSchemaTable(ctx context.Context) error {
-	exists, err := s.tableExists(ctx, schemaTable)
+func (s *Store) repairSchemaVersionTable(ctx context.Context) error {
+	exists, err := s.tableExists(ctx, schemaVersionTable)
 	if err != nil || !exists {
 		return err
 	}
 	_, err = s.db.ExecContext(ctx,
-		`INSERT INTO `+schemaTable+` (version_id, is_applied) SELECT 0, TRUE FROM (SELECT COUNT(*) AS n FROM `+
-			schemaTable+`) AS rows_there WHERE n = 0`)
+		`INSERT INTO `+schemaVersionTable+` (version_id, is_applied) SELECT 0, TRUE FROM (SELECT COUNT(*) AS n FROM `+
+			schemaVersionTable+`) AS rows_there WHERE n = 0`)
 	return err
 }
 
 // completeMigration finishes an interrupted migration. The server commits each statement separately, but the migration
 // is recorded only at its end. Objects that already exist are assumed to come from this migration. Manual changes to
 // the tables are detected by the next migration.
-func (s *Store) completeMigration(ctx context.Context, db *sql.DB, files fs.FS, migration *goose.Source) error {
+func (s *Store) completeInterruptedMigration(ctx context.Context, db *sql.DB, files fs.FS,
+	migration *goose.Source) error {
 	content, err := fs.ReadFile(files, migration.Path)
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func (s *Store) completeMigration(ctx context.Context, db *sql.DB, files fs.FS, 
 		}
 	}
 	s.log.Info("completed an interrupted migration", "migration", migration.Path)
-	_, err = s.db.ExecContext(ctx, `INSERT INTO `+schemaTable+` (version_id, is_applied) VALUES (?, TRUE)`,
+	_, err = s.db.ExecContext(ctx, `INSERT INTO `+schemaVersionTable+` (version_id, is_applied) VALUES (?, TRUE)`,
 		migration.Version)
 	return err
 }

@@ -41,8 +41,8 @@ type Store struct {
 	// migrationConnector opens connections that have no read timeout.
 	migrationConnector driver.Connector
 	// isMySQL is true for MySQL and false for MariaDB. Migrate sets it.
-	isMySQL    atomic.Bool
-	privileges privilegeCheck
+	isMySQL        atomic.Bool
+	privilegeCache privilegeCache
 }
 
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the
@@ -54,7 +54,7 @@ const lockWaitSeconds = "5"
 // server's default is hours. idleTimeout closes unused connections well before that.
 const (
 	waitTimeoutSeconds = "30"
-	idleTimeout        = 10 * time.Second
+	idleConnTimeout    = 10 * time.Second
 )
 
 // Open validates the options and returns a store. It does not connect.
@@ -110,18 +110,19 @@ func Open(opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
-	db := sql.OpenDB(connector{inner})
+	db := sql.OpenDB(readCommittedConnector{inner})
 	limit := opts.MaxConnections
 	if limit == 0 {
 		limit = 16
 	}
 	db.SetMaxOpenConns(limit)
 	db.SetMaxIdleConns(limit)
-	db.SetConnMaxIdleTime(idleTimeout)
+	db.SetConnMaxIdleTime(idleConnTimeout)
 	db.SetConnMaxLifetime(30 * time.Minute)
 	return &Store{db: retryingDB{db}, log: opts.Log, host: cfg.Addr, address: cfg.Addr + "/" + cfg.DBName,
 			maxIdleConns:       limit,
-			migrationConnector: connector{migrationConnector}, privileges: privilegeCheck{lock: make(chan struct{},
+			migrationConnector: readCommittedConnector{migrationConnector},
+			privilegeCache: privilegeCache{lock: make(chan struct{},
 				1)}},
 		nil
 }
@@ -212,9 +213,9 @@ func (s *Store) checkConnection(ctx context.Context, timeout time.Duration) erro
 
 // connector sets the isolation level of each new connection. A DSN cannot do this, because MySQL and MariaDB name the
 // variable differently.
-type connector struct{ driver.Connector }
+type readCommittedConnector struct{ driver.Connector }
 
-func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
+func (c readCommittedConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := c.Connector.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -276,7 +277,7 @@ func retryOnConflict(ctx context.Context, f func() error) error {
 
 // inTransaction runs f in a transaction and commits it. It retries the whole transaction on a conflict, so f may be
 // called more than once.
-func (s *Store) inTransaction(ctx context.Context, f func(*sql.Tx) error) error {
+func (s *Store) runTransactionWithRetry(ctx context.Context, f func(*sql.Tx) error) error {
 	return retryOnConflict(ctx, func() error { return s.runTransaction(ctx, f) })
 }
 
@@ -295,7 +296,7 @@ func (s *Store) runTransaction(ctx context.Context, f func(*sql.Tx) error) error
 }
 
 // execRowsAffected runs a statement and returns the number of affected rows.
-func execRowsAffected(ctx context.Context, db executor, text string, args ...any) (int, error) {
+func execRowsAffected(ctx context.Context, db sqlExecutor, text string, args ...any) (int, error) {
 	result, err := db.ExecContext(ctx, text, args...)
 	if err != nil {
 		return 0, err
@@ -305,7 +306,7 @@ func execRowsAffected(ctx context.Context, db executor, text string, args ...any
 }
 
 // executor is a database or a transaction.
-type executor interface {
+type sqlExecutor interface {
 	ExecContext(ctx context.Context, text string, args ...any) (sql.Result, error)
 }
 

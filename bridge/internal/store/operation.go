@@ -130,14 +130,15 @@ func (s *Store) Operations(ctx context.Context, f OperationFilter) ([]Operation,
 }
 
 // Cursor is a position in the operation history.
-type Cursor struct {
+type OperationCursor struct {
 	StartedAt int64
 	ID        string
 }
 
 // Mutations lists mutating operations, oldest first. It starts after the cursor if that is set, and otherwise lists
 // those within window, where 0 means no limit. It uses started_idx.
-func (s *Store) Mutations(ctx context.Context, window time.Duration, after Cursor, limit int) ([]Operation, error) {
+func (s *Store) MutatingOperations(ctx context.Context, window time.Duration, after OperationCursor,
+	limit int) ([]Operation, error) {
 	const order = ` ORDER BY started, id LIMIT ?`
 	if after.ID != "" {
 		return s.queryOperations(ctx, ` WHERE mutation AND started >= ? AND (started > ? OR id > ?)`+order,
@@ -173,7 +174,7 @@ func (s *Store) queryOperations(ctx context.Context, condition string, args []an
 }
 
 // OperationMinute counts the operations that all bridges received in one minute.
-type OperationMinute struct {
+type MinuteOperationCount struct {
 	// StartTime is in Unix milliseconds.
 	StartTime int64
 	Total     uint64
@@ -183,12 +184,12 @@ type OperationMinute struct {
 
 // OperationMinutes returns per-minute operation counts within window, oldest first. It omits minutes without
 // operations, and uses started_idx.
-func (s *Store) OperationMinutes(ctx context.Context, window time.Duration) ([]OperationMinute, error) {
-	var list []OperationMinute
+func (s *Store) CountOperationsPerMinute(ctx context.Context, window time.Duration) ([]MinuteOperationCount, error) {
+	var list []MinuteOperationCount
 	err := s.eachRow(ctx, `SELECT started DIV 60000 AS minute, COUNT(*), COUNT(CASE WHEN outcome NOT IN ('succeeded', 'running', 'cancelled', 'caller gone', 'refused') THEN 1 END)
  FROM fairlead_operation WHERE started >= `+nowExpression+` - ? GROUP BY minute ORDER BY minute`, []any{window.Milliseconds()},
 		func(rows *sql.Rows) error {
-			var m OperationMinute
+			var m MinuteOperationCount
 			err := rows.Scan(&m.StartTime, &m.Total, &m.Failed)
 			m.StartTime *= time.Minute.Milliseconds()
 			list = append(list, m)

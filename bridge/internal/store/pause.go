@@ -46,7 +46,7 @@ func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]
 // BeginArmoryWait pauses an account that is about to be stored for the first time, because the Armory Scale Agent
 // serves it. It does nothing if the account is already stored or paused, or belongs to a wave, which manages the pause
 // itself.
-func (s *Store) BeginArmoryWait(ctx context.Context, account string) (waiting bool, err error) {
+func (s *Store) PauseForArmory(ctx context.Context, account string) (waiting bool, err error) {
 	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+nowExpression+
 		`, 'armory' FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing)
  AND NOT EXISTS (SELECT 1 FROM fairlead_wave_account WHERE held = ?)
@@ -60,7 +60,7 @@ func (s *Store) BeginArmoryWait(ctx context.Context, account string) (waiting bo
 
 // EndArmoryWaits ends the pauses that BeginArmoryWait and SuspendCaching started. It keeps pauses that a user
 // requested.
-func (s *Store) EndArmoryWaits(ctx context.Context, accounts []string) error {
+func (s *Store) EndArmoryPauses(ctx context.Context, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		list := ` IN (` + strings.Repeat(",?", len(part))[1:] + `)`
 		for _, statement := range []string{

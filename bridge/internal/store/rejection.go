@@ -21,7 +21,7 @@ type Rejection struct {
 // Rejections lists the account declarations that bridges have rejected.
 func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 	var list []Rejection
-	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+aliveCondition+`), TRUE)
+	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
  FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(rows *sql.Rows) error {
 		var r Rejection
 		err := rows.Scan(&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.Since, &r.BridgeDead)

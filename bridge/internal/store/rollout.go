@@ -44,7 +44,7 @@ type LegacyMemberResult struct {
 // CreateRollout stores a rollout that started r.Age ago, and the keys of the objects that it changes. It is idempotent.
 // The owner must redact what it stores about Secrets.
 func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string) error {
-	err := s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
  (id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves, plan, command, detail, version,
  began, seen, redacted_by)
@@ -133,36 +133,36 @@ func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []L
 
 // The encrypted columns that a query for rollouts selects.
 const (
-	withoutBlobs = `NULL, NULL, NULL`
-	withDetail   = `NULL, NULL, detail`
-	withAllBlobs = `command, printed, detail`
+	selectNoBlobs    = `NULL, NULL, NULL`
+	selectDetailBlob = `NULL, NULL, detail`
+	selectAllBlobs   = `command, printed, detail`
 )
 
 // FindRollout returns the rollout with the given ID, or an empty slice if there is none.
 func (s *Store) FindRollout(ctx context.Context, id string) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withAllBlobs, `WHERE id = ?`, id)
+	return s.queryRollouts(ctx, selectAllBlobs, `WHERE id = ?`, id)
 }
 
 // RecentRollouts returns the newest rollouts of a group, newest first. It uses grp_began_idx.
 func (s *Store) RecentRollouts(ctx context.Context, group string, limit int) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
 }
 
 // PipelineRollouts returns the rollouts of one pipeline execution in a group, newest first. It uses
 // pipeline_grp_idx.
 func (s *Store) PipelineRollouts(ctx context.Context, group, pipeline string) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
 		truncate.Text(pipeline, 64), group)
 }
 
 // RunningRollouts returns the running rollouts of a group. It uses state_seen_idx.
 func (s *Store) RunningRollouts(ctx context.Context, group string) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
 }
 
 // AbandonedRollouts returns the running rollouts whose owner has written nothing for longer than timeout.
 func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND seen < `+nowExpression+` - ?`, timeout.Milliseconds())
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE state = 'running' AND seen < `+nowExpression+` - ?`, timeout.Milliseconds())
 }
 
 func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
@@ -208,7 +208,7 @@ func (s *Store) PruneRollouts(ctx context.Context, age time.Duration, limit int)
 		}
 	}
 	if err == nil {
-		err = s.pruneRolloutIndexes(ctx, age)
+		err = s.pruneTargetsAndPolls(ctx, age)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot delete old rollouts: %w", err)

@@ -44,7 +44,7 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 	for _, object := range objects {
 		args = append(args, targetHash(object))
 	}
-	return s.queryRollouts(ctx, withDetail, statement{text: `WHERE (state = 'running'
+	return s.queryRollouts(ctx, selectDetailBlob, statement{text: `WHERE (state = 'running'
  OR state = 'interrupted' AND stop_reason = ''
  OR state IN ('complete', 'partial', 'stopped') AND seen >= ` + nowExpression + ` - ?)
  AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects)), args...)
@@ -53,7 +53,7 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 // ObjectRollouts returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
 // It includes Detail.
 func (s *Store) ObjectRollouts(ctx context.Context, group, object string, limit int) ([]Rollout, error) {
-	return s.queryRollouts(ctx, withDetail, `WHERE ? IN ('', grp) AND id IN
+	return s.queryRollouts(ctx, selectDetailBlob, `WHERE ? IN ('', grp) AND id IN
  (SELECT id FROM fairlead_group_target WHERE object = ?) ORDER BY began DESC, id LIMIT ?`,
 		group, targetHash(object), limit)
 }
@@ -108,7 +108,7 @@ func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) 
 
 // pruneRolloutIndexes deletes old targets and polls. It selects them by their own age, because older bridges delete
 // rollouts without deleting these rows.
-func (s *Store) pruneRolloutIndexes(ctx context.Context, age time.Duration) error {
+func (s *Store) pruneTargetsAndPolls(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {
 		_, err := s.db.ExecContext(ctx, `DELETE FROM `+rows+` < `+nowExpression+` - ? LIMIT ?`, age.Milliseconds(), maxRows)

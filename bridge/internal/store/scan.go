@@ -74,7 +74,7 @@ func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (b
 
 // Scan is a row of fairlead_scan: the result of a bridge's scan of an account source. Times are Unix milliseconds, by
 // the database's clock.
-type Scan struct {
+type ScanResult struct {
 	Source, Bridge string
 	ScannedAt      int64
 	Result         string
@@ -101,7 +101,7 @@ func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttl
 }
 
 // PutScan stores a scan result if scan.Bridge holds the lease.
-func (s *Store) PutScan(ctx context.Context, scan Scan) error {
+func (s *Store) PutScanResult(ctx context.Context, scan ScanResult) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+nowExpression+
 		`, found = ? WHERE source = ? AND bridge = ?`, scan.Result, scan.Source, scan.Bridge); err != nil {
 		return fmt.Errorf("cannot store scan results: %w", err)
@@ -118,11 +118,11 @@ func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 }
 
 // Scans lists the latest scan result of each source, sorted by source.
-func (s *Store) Scans(ctx context.Context) ([]Scan, error) {
-	var list []Scan
+func (s *Store) ScanResults(ctx context.Context) ([]ScanResult, error) {
+	var list []ScanResult
 	err := s.eachRow(ctx, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,
 		func(rows *sql.Rows) error {
-			var scan Scan
+			var scan ScanResult
 			err := rows.Scan(&scan.Source, &scan.Bridge, &scan.ScannedAt, &scan.Result)
 			list = append(list, scan)
 			return err

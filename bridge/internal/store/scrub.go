@@ -28,7 +28,7 @@ func (o *Operation) redactedReason() string {
 // batch, so the whole table is read only once. Later calls begin overlap before that position, because an operation
 // gets its reason when it ends, but is ordered by when it started.
 func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (changed int, err error) {
-	var after Cursor
+	var after OperationCursor
 	err = s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(started), 0) FROM fairlead_scrub`).Scan(&after.StartedAt)
 	after.StartedAt -= overlap.Milliseconds()
 	for more := true; more && err == nil; {
@@ -37,9 +37,9 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 			break
 		}
 		last := batch[len(batch)-1]
-		after, more = Cursor{StartedAt: last.Started, ID: last.ID}, len(batch) == maxScrubRows
+		after, more = OperationCursor{StartedAt: last.Started, ID: last.ID}, len(batch) == maxScrubRows
 		var n int
-		n, err = s.scrubOperations(ctx, batch)
+		n, err = s.scrubOperationBatch(ctx, batch)
 		changed += n
 		if err == nil {
 			// A row from the future must not move the position past rows that are still to be written.
@@ -54,7 +54,7 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 }
 
 // operationsToScrub returns the next batch, with unredacted reasons. It uses started_idx.
-func (s *Store) operationsToScrub(ctx context.Context, after Cursor) (batch []Operation, err error) {
+func (s *Store) operationsToScrub(ctx context.Context, after OperationCursor) (batch []Operation, err error) {
 	err = s.eachRow(ctx, `SELECT id, started, verb, target, outcome, reason, secret_free
  FROM fairlead_operation FORCE INDEX (started_idx) WHERE started >= ? AND (started > ? OR id > ?)
  ORDER BY started, id LIMIT ?`, []any{after.StartedAt, after.StartedAt, after.ID, maxScrubRows},
@@ -68,7 +68,7 @@ func (s *Store) operationsToScrub(ctx context.Context, after Cursor) (batch []Op
 }
 
 // scrubOperations updates a batch by primary key, with one statement for each distinct result.
-func (s *Store) scrubOperations(ctx context.Context, batch []Operation) (changed int, err error) {
+func (s *Store) scrubOperationBatch(ctx context.Context, batch []Operation) (changed int, err error) {
 	type update struct{ outcome, reason string }
 	setReason := statement{text: `UPDATE {table} SET reason = ? WHERE outcome = ? AND id IN ({list})`}
 	updates := map[update][]any{}

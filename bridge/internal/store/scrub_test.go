@@ -79,7 +79,7 @@ func testScrubHistory(t *testing.T, d *storetest.DB) {
 		}
 	}
 	checkReasons(s.Operations(ctx, store.OperationFilter{Limit: 100}))
-	checkReasons(s.Mutations(ctx, 0, store.Cursor{}, 100))
+	checkReasons(s.MutatingOperations(ctx, 0, store.OperationCursor{}, 100))
 	checkScrubbed(t, 3)(s.ScrubOperations(ctx, time.Hour))
 	checkScrubbed(t, 0)(s.ScrubOperations(ctx, time.Hour))
 	for id, reason := range want {

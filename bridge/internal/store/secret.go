@@ -80,7 +80,7 @@ func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encryp
 	} else if account, ok := strings.CutPrefix(name, PreviousSecretPrefix); ok {
 		key = []any{account}
 		statement = `UPDATE fairlead_dynamic SET former_sealed = ? WHERE name = ? AND former_sealed = ?`
-	} else if path, ok := strings.CutPrefix(name, GroupObjectPrefix); ok {
+	} else if path, ok := strings.CutPrefix(name, GroupObjectSecretPrefix); ok {
 		group, object, _ := strings.Cut(path, "/") // A group's name has no slash.
 		key = []any{group, object}
 		statement = `UPDATE fairlead_group_object SET sealed = ? WHERE grp = ? AND object = ? AND sealed = ?`
@@ -101,7 +101,7 @@ func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 
 // KeyIDs returns the key IDs of each live bridge. The value is empty if the bridge has not published them yet.
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+aliveCondition, heartbeatTimeoutMillis())
+	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+bridgeAliveCondition, heartbeatTimeoutMillis())
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridge keys: %w", err)
 	}

@@ -11,8 +11,8 @@ type statement struct {
 	name  string
 	index string
 	// covering is true if the statement reads only the index.
-	covering bool
-	text     string
+	usesCoveringIndex bool
+	text              string
 }
 
 // render returns the SQL for a table, with item repeated n times as the list.
@@ -61,7 +61,7 @@ var (
 		text:  `SELECT id FROM {table} FORCE INDEX (PRIMARY) WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY) AND id IN ({list})`,
 	}
 	existingLinksStmt = statement{
-		name: "present links", index: "PRIMARY", covering: true,
+		name: "present links", index: "PRIMARY", usesCoveringIndex: true,
 		text: `SELECT uuid FROM {table} FORCE INDEX (PRIMARY) WHERE uuid IN ({list})`,
 	}
 	// Deletes join from the list of keys and look up each key. With a WHERE condition instead, the server scans a small
@@ -91,16 +91,16 @@ var (
  STRAIGHT_JOIN {table} AS t FORCE INDEX (PRIMARY) ON t.uuid = k.uuid`,
 	}
 	rowDigestsStmt = statement{
-		name:     "digest of rows",
-		index:    "agent_body_hash_idx",
-		covering: true,
-		text:     `SELECT CAST(agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(LEFT(body_hash, 16), 16, 10) AS UNSIGNED)) FROM {table} WHERE agent IN ({list}) GROUP BY exact_agent`,
+		name:              "digest of rows",
+		index:             "agent_body_hash_idx",
+		usesCoveringIndex: true,
+		text:              `SELECT CAST(agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(LEFT(body_hash, 16), 16, 10) AS UNSIGNED)) FROM {table} WHERE agent IN ({list}) GROUP BY exact_agent`,
 	}
 	linkDigestsStmt = statement{
-		name:     "digest of links",
-		index:    "rel_agent_idx",
-		covering: true,
-		text:     `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
+		name:              "digest of links",
+		index:             "rel_agent_idx",
+		usesCoveringIndex: true,
+		text:              `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
 	}
 	rowEntriesStmt = statement{
 		// The bodies are hashed too, to detect an edited body that no longer matches its stored hash.
@@ -114,10 +114,10 @@ var (
 		text:  `SELECT uuid, id, rel_id, rel_type FROM {table} WHERE rel_agent = ? AND CAST(rel_agent AS BINARY) = CAST(? AS BINARY)`,
 	}
 	accountRowsStmt = statement{
-		name:     "rows of an account",
-		index:    "agent_body_hash_idx",
-		covering: true,
-		text:     `SELECT id, agent FROM {table} WHERE agent LIKE ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		name:              "rows of an account",
+		index:             "agent_body_hash_idx",
+		usesCoveringIndex: true,
+		text:              `SELECT id, agent FROM {table} WHERE agent LIKE ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
 	accountLinksStmt = statement{
 		name:  "links of an account",
@@ -126,22 +126,22 @@ var (
 	}
 	// listAgentsStmt skips from one agent to the next in the index, so its cost does not depend on the number of rows.
 	listAgentsStmt = statement{
-		name: "agents with rows", index: "agent_body_hash_idx", covering: true,
+		name: "agents with rows", index: "agent_body_hash_idx", usesCoveringIndex: true,
 		text: `SELECT DISTINCT agent FROM {table}`,
 	}
 	listRelAgentsStmt = statement{
-		name: "agents with links", index: "rel_agent_idx", covering: true,
+		name: "agents with links", index: "rel_agent_idx", usesCoveringIndex: true,
 		text: `SELECT DISTINCT rel_agent FROM {table}`,
 	}
 	linkTypesStmt = statement{
-		name: "types linked to", index: "rel_type_idx", covering: true,
+		name: "types linked to", index: "rel_type_idx", usesCoveringIndex: true,
 		text: `SELECT DISTINCT rel_type FROM {table} WHERE rel_type IS NOT NULL`,
 	}
 	otherAgentRowsStmt = statement{
-		name:     "rows of an account's other agents",
-		index:    "agent_body_hash_idx",
-		covering: true,
-		text:     `SELECT id, agent FROM {table} WHERE agent LIKE ? AND agent <> ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		name:              "rows of an account's other agents",
+		index:             "agent_body_hash_idx",
+		usesCoveringIndex: true,
+		text:              `SELECT id, agent FROM {table} WHERE agent LIKE ? AND agent <> ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
 	otherAgentLinksStmt = statement{
 		name:  "links of an account's other agents",
@@ -149,12 +149,12 @@ var (
 		text:  `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND rel_agent <> ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
 	}
 	accountRevisionsStmt = statement{
-		name: "revisions of accounts", index: "name_revision_idx", covering: true,
+		name: "revisions of accounts", index: "name_revision_idx", usesCoveringIndex: true,
 		text: `SELECT name, removing, revision FROM {table} FORCE INDEX (name_revision_idx)`,
 	}
 
-	statements = []statement{lockFencesStmt, existingRowsStmt, existingLinksStmt, lockRowsStmt, deleteRowsStmt,
-		deleteLinksStmt, rowDigestsStmt, linkDigestsStmt, rowEntriesStmt, linkEntriesStmt,
+	planCheckedStatements = []statement{lockFencesStmt, existingRowsStmt, existingLinksStmt, lockRowsStmt,
+		deleteRowsStmt, deleteLinksStmt, rowDigestsStmt, linkDigestsStmt, rowEntriesStmt, linkEntriesStmt,
 		accountRowsStmt, accountLinksStmt, otherAgentRowsStmt, otherAgentLinksStmt, listAgentsStmt, listRelAgentsStmt,
 		linkTypesStmt, accountRevisionsStmt}
 )

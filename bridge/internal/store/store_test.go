@@ -326,8 +326,8 @@ func checkMutationPaging(t *testing.T, s *store.Store) {
 		t.Fatal(err)
 	}
 	var ids string
-	for after := (store.Cursor{}); ; {
-		list, err := s.Mutations(t.Context(), 0, after, 1)
+	for after := (store.OperationCursor{}); ; {
+		list, err := s.MutatingOperations(t.Context(), 0, after, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -337,9 +337,9 @@ func checkMutationPaging(t *testing.T, s *store.Store) {
 		if list[0].ID == "3" && string(list[0].Digest) != string(digest) || list[0].ID == "4" && list[0].Digest != nil {
 			t.Errorf("%+v", list[0])
 		}
-		ids, after = ids+list[0].ID, store.Cursor{StartedAt: list[0].Started, ID: list[0].ID}
+		ids, after = ids+list[0].ID, store.OperationCursor{StartedAt: list[0].Started, ID: list[0].ID}
 	}
-	recent, err := s.Mutations(t.Context(), 30*time.Second, store.Cursor{}, 10)
+	recent, err := s.MutatingOperations(t.Context(), 30*time.Second, store.OperationCursor{}, 10)
 	if err != nil || len(recent) != 0 || ids != "34" {
 		t.Errorf("%s, recent mutations: %+v, %v", ids, recent, err)
 	}

@@ -69,18 +69,18 @@ type RedeemResult int
 const (
 	// Redeemed means that the key is enrolled, by this call or an earlier one.
 	Redeemed RedeemResult = iota
-	RedeemUnknown
+	RedeemNotFound
 	RedeemRevoked
 	// RedeemExpired means that the token has expired and the key is not yet enrolled.
 	RedeemExpired
 	// RedeemUsedUp means that other keys have consumed all uses of the token.
-	RedeemUsedUp
+	RedeemExhausted
 )
 
 // RedeemToken consumes one of a token's uses for a key. It is idempotent for the same key.
 func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
 	err error) {
-	err = s.inTransaction(ctx, func(tx *sql.Tx) error {
+	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		result, err = redeemToken(ctx, tx, id, key, agent)
 		return err
 	})
@@ -97,7 +97,7 @@ func redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent
 		` FROM fairlead_token WHERE id = ? FOR UPDATE`, id).Scan(&maxUses, &revoked, &expired)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
-		return RedeemUnknown, nil
+		return RedeemNotFound, nil
 	case err != nil:
 		return 0, err
 	case revoked != 0:
@@ -114,7 +114,7 @@ func redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent
 	case expired:
 		return RedeemExpired, nil
 	case useCount >= maxUses:
-		return RedeemUsedUp, nil
+		return RedeemExhausted, nil
 	}
 	_, err = tx.ExecContext(ctx,
 		`INSERT INTO fairlead_token_use (token, public_key, agent, first_used) VALUES (?, ?, ?, `+nowExpression+`)`, id, key[:],

@@ -16,7 +16,7 @@ func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer in
 		return nil, newer, err
 	}
 	var stored int64
-	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaTable).Scan(&stored)
+	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaVersionTable).Scan(&stored)
 	if err != nil && !IsNoTable(err) && !errors.Is(err, sql.ErrNoRows) {
 		return nil, 0, fmt.Errorf("cannot read the schema version: %w", err)
 	}
@@ -45,13 +45,13 @@ type RunningProcess struct {
 // RunningBridges lists the live bridges. It reads only columns of the first release, so it works with any schema
 // version.
 func (s *Store) RunningBridges(ctx context.Context) ([]RunningProcess, error) {
-	return s.queryRunningProcesses(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+aliveCondition+` ORDER BY b.name`)
+	return s.queryRunningProcesses(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+bridgeAliveCondition+` ORDER BY b.name`)
 }
 
 // RunningAgents lists the agents of live bridges. Like RunningBridges, it works with any schema version.
 func (s *Store) RunningAgents(ctx context.Context) ([]RunningProcess, error) {
 	return s.queryRunningProcesses(ctx, `SELECT a.agent, a.version, a.capability FROM fairlead_agent a JOIN fairlead_bridge b ON b.name = a.bridge
- WHERE `+aliveCondition+` ORDER BY a.agent`)
+ WHERE `+bridgeAliveCondition+` ORDER BY a.agent`)
 }
 
 func (s *Store) queryRunningProcesses(ctx context.Context, query string) (list []RunningProcess, err error) {

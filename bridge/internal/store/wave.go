@@ -10,7 +10,7 @@ import (
 )
 
 // Wave is a row of fairlead_wave.
-type Wave struct {
+type MigrationWave struct {
 	ID       uint64
 	Actor    string
 	Patterns []string
@@ -76,7 +76,7 @@ func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim Wave
 	if err != nil && errorNumber(err) != errDuplicateEntry {
 		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
 	}
-	list, err := s.waveAccounts(ctx, `held = ?`, a.Account)
+	list, err := s.queryWaveAccounts(ctx, `held = ?`, a.Account)
 	if err != nil || len(list) == 0 {
 		return claim, errors.Join(err, fmt.Errorf("account %q of wave %d was rolled back concurrently", a.Account,
 			a.Wave))
@@ -100,14 +100,14 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 }
 
 // HeldWaveAccounts lists the accounts that were migrated and not rolled back, sorted by wave and name.
-func (s *Store) HeldWaveAccounts(ctx context.Context) ([]WaveAccount, error) {
-	return s.waveAccounts(ctx, `held IS NOT NULL`)
+func (s *Store) ActiveWaveAccounts(ctx context.Context) ([]WaveAccount, error) {
+	return s.queryWaveAccounts(ctx, `held IS NOT NULL`)
 }
 
 // Waves lists up to limit waves, newest first, with their accounts sorted by name. If ids is not empty, it lists only
 // those waves.
-func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wave, accounts map[uint64][]WaveAccount,
-	err error) {
+func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []MigrationWave,
+	accounts map[uint64][]WaveAccount, err error) {
 	condition, args := "TRUE", []any{}
 	if len(ids) > 0 {
 		condition = "id IN (" + strings.Repeat(",?", len(ids))[1:] + ")"
@@ -117,7 +117,7 @@ func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wav
 	}
 	err = s.eachRow(ctx, `SELECT id, actor, patterns, created FROM fairlead_wave WHERE `+condition+
 		` ORDER BY id DESC LIMIT ?`, append(args, limit), func(rows *sql.Rows) error {
-		var w Wave
+		var w MigrationWave
 		var patterns string
 		if err := rows.Scan(&w.ID, &w.Actor, &patterns, &w.CreatedAt); err != nil {
 			return err
@@ -130,14 +130,14 @@ func (s *Store) Waves(ctx context.Context, ids []uint64, limit int) (waves []Wav
 	}
 	accounts = map[uint64][]WaveAccount{}
 	for _, w := range waves {
-		if accounts[w.ID], err = s.waveAccounts(ctx, `wave = ?`, w.ID); err != nil {
+		if accounts[w.ID], err = s.queryWaveAccounts(ctx, `wave = ?`, w.ID); err != nil {
 			return nil, nil, err
 		}
 	}
 	return waves, accounts, nil
 }
 
-func (s *Store) waveAccounts(ctx context.Context, condition string, args ...any) ([]WaveAccount, error) {
+func (s *Store) queryWaveAccounts(ctx context.Context, condition string, args ...any) ([]WaveAccount, error) {
 	var list []WaveAccount
 	err := s.eachRow(ctx,
 		`SELECT wave, account, held IS NOT NULL, intent, prepared, revision, note, changed FROM fairlead_wave_account WHERE `+condition+` ORDER BY wave, account`, args, func(rows *sql.Rows) error {

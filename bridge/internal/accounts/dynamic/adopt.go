@@ -51,7 +51,7 @@ func (s *Service) updateSource(ctx context.Context, row store.DynamicAccount, re
 
 // Kubeconfig returns the decrypted kubeconfig of an account.
 func (s *Service) Kubeconfig(ctx context.Context, name string) (string, error) {
-	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{name})
+	encrypted, _, err := s.opts.Store.EncryptedKubeconfigs(ctx, []string{name})
 	if err != nil {
 		return "", err
 	}

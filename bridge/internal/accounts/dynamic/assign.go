@@ -212,7 +212,7 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 	for name := range due {
 		names = append(names, name)
 	}
-	encrypted, revisions, err := s.opts.Store.Kubeconfigs(ctx, names)
+	encrypted, revisions, err := s.opts.Store.EncryptedKubeconfigs(ctx, names)
 	if err != nil {
 		return err
 	}

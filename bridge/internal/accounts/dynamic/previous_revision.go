@@ -21,7 +21,7 @@ type revisionContent struct {
 
 // encryptCurrentRevision returns the encrypted content of an account that is about to change.
 func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicAccount) ([]byte, error) {
-	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, []string{row.Name})
+	encrypted, _, err := s.opts.Store.EncryptedKubeconfigs(ctx, []string{row.Name})
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 	if _, complete := s.opts.Dynamic.List(); !complete {
 		return nil, dynamic.ErrNotLoaded // Accounts that are not loaded yet would look deleted.
 	}
-	list, err := s.opts.Store.HeldWaveAccounts(ctx)
+	list, err := s.opts.Store.ActiveWaveAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 			"); run the rollback again"}, nil
 	}
 	if a.Prepared {
-		if _, err := s.opts.Registry.Resume(ctx, a.Account); err != nil {
+		if _, err := s.opts.Registry.UndoRelease(ctx, a.Account); err != nil {
 			return Result{}, err
 		}
 	}
@@ -178,7 +178,7 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 
 // WaveStatus is a wave with the current state of its accounts.
 type WaveStatus struct {
-	store.Wave
+	store.MigrationWave
 
 	Accounts []AccountStatus
 }
@@ -203,7 +203,7 @@ func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]WaveStat
 		return nil, err
 	}
 	for _, w := range waves {
-		status := WaveStatus{Wave: w}
+		status := WaveStatus{MigrationWave: w}
 		for _, a := range accounts[w.ID] {
 			account := AccountStatus{WaveAccount: a}
 			if row, exists := rows[a.Account]; exists && a.Held {

@@ -30,7 +30,7 @@ func isCreatedByWave(row store.DynamicAccount) bool {
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Released() map[string]time.Time
-	Resume(ctx context.Context, name string) (found bool, err error)
+	UndoRelease(ctx context.Context, name string) (found bool, err error)
 }
 
 // Options configures a Service.
@@ -123,7 +123,7 @@ func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err erro
 	if f.Cached, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable); err != nil {
 		return f, err
 	}
-	records, err := s.opts.Store.HeldWaveAccounts(ctx)
+	records, err := s.opts.Store.ActiveWaveAccounts(ctx)
 	if err != nil {
 		return f, err
 	}
@@ -156,7 +156,7 @@ func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
 			found[row.Name] = ExistingAccount{Row: row}
 		}
 	}
-	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, slices.Collect(maps.Keys(found)))
+	encrypted, _, err := s.opts.Store.EncryptedKubeconfigs(ctx, slices.Collect(maps.Keys(found)))
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 		}
 	}
 	if record.Prepared && !prepare { // An interrupted call prepared the account.
-		if _, err := s.opts.Registry.Resume(ctx, step.Name); err != nil {
+		if _, err := s.opts.Registry.UndoRelease(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
 		record.Prepared = false
@@ -267,7 +267,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 	if err != nil {
 		// Someone else created the account, so its caching must not wait for this wave.
 		if record.Prepared && errors.Is(err, dynamic.ErrExists) {
-			if _, err := s.opts.Registry.Resume(ctx, step.Name); err != nil {
+			if _, err := s.opts.Registry.UndoRelease(ctx, step.Name); err != nil {
 				return Result{}, err
 			}
 		}
@@ -310,7 +310,7 @@ func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error)
 	if err != nil || !ok {
 		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
 	}
-	if _, err := s.opts.Registry.Resume(ctx, name); err != nil {
+	if _, err := s.opts.Registry.UndoRelease(ctx, name); err != nil {
 		return Result{}, err
 	}
 	record.Prepared = false
@@ -318,7 +318,7 @@ func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error)
 }
 
 func (s *Service) findWaveRecord(ctx context.Context, name string) (store.WaveAccount, bool, error) {
-	list, err := s.opts.Store.HeldWaveAccounts(ctx)
+	list, err := s.opts.Store.ActiveWaveAccounts(ctx)
 	if err != nil {
 		return store.WaveAccount{}, false, err
 	}

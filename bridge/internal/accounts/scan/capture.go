@@ -89,7 +89,7 @@ func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (im
 	if isNew {
 		importSource = sourceCredentials
 	} else if _, exists := s.opts.Dynamic.Get(name); !exists {
-		if names, err := s.opts.Store.ArmoryNames(ctx); err != nil || slices.Contains(names, name) {
+		if names, err := s.opts.Store.ArmoryAccountNames(ctx); err != nil || slices.Contains(names, name) {
 			return false, "", err // Armory accounts are migrated by a wave.
 		}
 	}

@@ -43,7 +43,7 @@ type Result struct {
 
 // Results returns the last scan of each source.
 func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
-	rows, err := s.opts.Store.Scans(ctx)
+	rows, err := s.opts.Store.ScanResults(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -73,5 +73,6 @@ func (s *Scanner) storeSummary(ctx context.Context, source Source, f summary) er
 		s.opts.Log.Info("account scan finished", "source", string(source), "seen", f.Seen, "matching", f.Matching,
 			"taken", f.Taken, "deleted", f.Deleted, "waiting", f.Waiting, "refused", len(f.Refused))
 	}
-	return s.opts.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.opts.Bridge, Result: string(text)})
+	return s.opts.Store.PutScanResult(ctx, store.ScanResult{Source: string(source), Bridge: s.opts.Bridge,
+		Result: string(text)})
 }

@@ -266,7 +266,7 @@ func (s *Scanner) syncListing(ctx context.Context, source Source, listing []List
 // yet. Those are migrated by a wave, which can be rolled back.
 func (s *Scanner) excludeArmoryAccounts(ctx context.Context, source Source, listing []ListedAccount,
 	existing map[string]store.DynamicAccount) (remaining []ListedAccount, waiting int, err error) {
-	names, err := s.opts.Store.ArmoryNames(ctx)
+	names, err := s.opts.Store.ArmoryAccountNames(ctx)
 	if err != nil || len(names) == 0 {
 		return listing, 0, err
 	}

@@ -22,7 +22,8 @@ const maxReceipts = 1000
 // Receipts serves the admin API procedures for receipts, which are signed records of changes to clusters.
 type Receipts struct {
 	// Changes lists the mutating operations in the history, oldest first.
-	Changes func(ctx context.Context, within time.Duration, after store.Cursor, limit int) ([]store.Operation, error)
+	Changes func(ctx context.Context, within time.Duration, after store.OperationCursor, limit int) ([]store.Operation,
+		error)
 	// Key returns the signing key that all bridges share.
 	Key func(ctx context.Context) (ed25519.PrivateKey, error)
 }
@@ -30,7 +31,7 @@ type Receipts struct {
 // ListReceipts returns a page of signed receipts.
 func (s *Receipts) ListReceipts(ctx context.Context,
 	r *connect.Request[adminv1.ListReceiptsRequest]) (*connect.Response[adminv1.ListReceiptsResponse], error) {
-	var after store.Cursor
+	var after store.OperationCursor
 	if text := r.Msg.GetAfter(); text != "" {
 		if _, err := fmt.Sscanf(text, "%d-%s", &after.StartedAt, &after.ID); err != nil {
 			return nil, connect.NewError(connect.CodeInvalidArgument,

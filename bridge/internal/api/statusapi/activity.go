@@ -24,7 +24,7 @@ const (
 
 // Activity serves statistics for the last hour.
 type Activity struct {
-	Operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
+	Operations func(ctx context.Context, within time.Duration) ([]store.MinuteOperationCount, error)
 	Commits    func() []agentmetrics.CommitLatency
 	cached     atomic.Pointer[cachedActivity]
 }
@@ -52,7 +52,7 @@ func (a *Activity) GetActivity(ctx context.Context,
 }
 
 // bucketByMinute merges operation counts and commit latencies into one bucket for each minute of the last hour.
-func bucketByMinute(now time.Time, operations []store.OperationMinute,
+func bucketByMinute(now time.Time, operations []store.MinuteOperationCount,
 	commits []agentmetrics.CommitLatency) []*adminv1.Minute {
 	const count = int(activityPeriod / time.Minute)
 	first := now.Truncate(time.Minute).Add(-activityPeriod + time.Minute)

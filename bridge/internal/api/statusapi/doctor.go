@@ -102,7 +102,7 @@ const diagnoseTimeout = time.Minute
 // accountsHeader returns the plugin's report, which covers all providers. Without a report, it returns the header for
 // the bridge's own accounts and groups.
 func (s *Status) accountsHeader() *doctor.AccountsHeader {
-	if report, ok := s.Plugin.HeaderReport(); ok {
+	if report, ok := s.Plugin.HeaderUsage(); ok {
 		return &doctor.AccountsHeader{Accounts: report.Accounts, Bytes: report.Bytes, LimitBytes: report.LimitBytes}
 	}
 	return doctor.NewAccountsHeader(s.Plugin.AccountNames(), nil)

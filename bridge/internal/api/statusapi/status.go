@@ -48,7 +48,7 @@ type Status struct {
 	Groups           *group.Groups
 	GroupRegistry    *group.Registry
 	Plugin           *plugin.Server
-	PluginCallers    *plugin.Callers
+	PluginCallers    *plugin.CallTracker
 	Log              *slog.Logger
 }
 

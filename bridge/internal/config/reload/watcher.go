@@ -17,11 +17,11 @@ const pollInterval = 2 * time.Second
 
 // Watcher polls the configuration file and updates Policies.
 type Watcher struct {
-	cfg      *config.Config
-	policies *Policies
-	onChange func()
-	log      *slog.Logger
-	invalid  atomic.Bool
+	cfg         *config.Config
+	policies    *Policies
+	onChange    func()
+	log         *slog.Logger
+	fileInvalid atomic.Bool
 }
 
 // NewWatcher returns a watcher for the file that cfg was loaded from. It calls onChange after each policy update.
@@ -30,7 +30,7 @@ func NewWatcher(cfg *config.Config, policies *Policies, onChange func(), log *sl
 }
 
 // IsInvalid reports whether the last reload rejected the file.
-func (w *Watcher) IsInvalid() bool { return w.invalid.Load() }
+func (w *Watcher) IsInvalid() bool { return w.fileInvalid.Load() }
 
 // Run polls the file and reloads the policies until ctx is done. All other settings require a restart.
 func (w *Watcher) Run(ctx context.Context) error {
@@ -67,7 +67,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 // reload applies the file's policies, unless the file is invalid.
 func (w *Watcher) reload() {
 	cfg, err := config.Load(w.cfg.File, os.LookupEnv)
-	w.invalid.Store(err != nil)
+	w.fileInvalid.Store(err != nil)
 	if err != nil {
 		w.log.Error("invalid configuration; keeping the previous configuration", "file", w.cfg.File, "error", err.Error())
 		return

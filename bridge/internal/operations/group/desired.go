@@ -33,7 +33,7 @@ type DesiredStateStore interface {
 }
 
 func desiredStateEncryptionContext(group, object string) string {
-	return store.GroupObjectPrefix + group + "/" + object
+	return store.GroupObjectSecretPrefix + group + "/" + object
 }
 
 // updateDesiredState runs before a state is saved, so a rollout does not start or succeed until it has. It can be
