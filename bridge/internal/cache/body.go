@@ -15,7 +15,7 @@ import (
 func validateBody(account string, key cats.Key, id string, body []byte) error {
 	r := &jsonReader{data: body}
 	seen := 0
-	if r.peek() != '{' { // report invalid JSON before a wrong type
+	if r.peek() != '{' { // Report a syntax error in preference to "expected a JSON object".
 		if err := r.skipValue(); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func validateBody(account string, key cats.Key, id string, body []byte) error {
 	return err
 }
 
-// attributeNames are the required attributes of a row. Rows of applications and clusters have only the first.
+// requiredAttributes are the attributes that a row must have. Rows of applications and clusters have only "name".
 var requiredAttributes = [...]string{"name", "kind", "namespace", "apiVersion", "fullResourceName", "manifest",
 	"moniker"}
 

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// attemptTimeout is the timeout of one transaction.
+	// transactionTimeout is the timeout of one transaction.
 	transactionTimeout = 2 * time.Minute
 	// conflictRetryDelay is the average delay before a transaction is retried after a conflict.
 	conflictRetryDelay = 10 * time.Millisecond
 	// minRetryDelay and maxRetryDelay bound the backoff while the database is unavailable.
 	minRetryDelay, maxRetryDelay = 100 * time.Millisecond, 5 * time.Second
-	// maxAttempts limits the attempts of a transaction that fails with an error that is not known to be transient.
+	// maxUnknownErrorAttempts is how often a transaction is attempted if its error is not known to be transient.
 	maxUnknownErrorAttempts = 5
-	// logInterval is the minimum time between log messages about the same failing write.
+	// failureLogInterval is the minimum time between log messages about the same failing write.
 	failureLogInterval = 30 * time.Second
 )
 
@@ -54,13 +54,14 @@ func (w *Writer) runWorker(ctx context.Context) error {
 	return nil
 }
 
-// errLocked is the outcome of a task that must be retried because another transaction has locked one of its account's
-// rows.
+// errRowLocked means that another transaction has locked a row of the task's account. The task must be retried.
 var errRowLocked = errors.New("cannot update the account's cache because a row is locked by another transaction")
 
-// finishTasks reports the outcomes of tasks and releases their resources. It releases queue capacity first, so that
-// callbacks see it as available. It releases the accounts last, or another worker could finish their next tasks out of
-// order. Tasks that are blocked by a row lock are requeued.
+// finishTasks completes a batch of tasks in three steps. First it releases their queue capacity, so that their
+// callbacks see the capacity as available. Then it calls the callbacks. Last it releases the accounts, because another
+// worker could otherwise finish an account's next task out of order.
+//
+// A task that is blocked by a row lock is requeued instead.
 func (w *Writer) finishTasks(tasks []*writeTask, outcomes []taskResult) {
 	var finished, locked []*writeTask
 	for i, t := range tasks {
@@ -122,7 +123,8 @@ func (w *Writer) commit(ctx context.Context, tasks []*writeTask) []taskResult {
 		case store.IsUnavailable(err):
 			w.opts.Store.CloseIdleConnections()
 		default:
-			// An unknown error may be transient. If it persists, it must not block other accounts.
+			// Retry an unknown error, because it may be transient. If it persists, commit each task separately so that
+			// the failing task does not block other accounts.
 			if unknownErrors++; unknownErrors == maxUnknownErrorAttempts {
 				return w.commitSeparately(ctx, tasks, err)
 			}
@@ -142,7 +144,8 @@ func (w *Writer) tryCommit(ctx context.Context, tasks []*writeTask) ([]taskResul
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	start := time.Now()
-	// Create tables first, because DDL would commit the transaction.
+	// Create missing tables before the transaction starts, because MySQL implicitly commits a transaction on CREATE
+	// TABLE.
 	missing, err := w.tables.createMissing(ctx, w.opts.Store, w.tableChanges(tasks, nil))
 	if err != nil {
 		return nil, err
@@ -182,8 +185,8 @@ func taskFences(tasks []*writeTask) []store.Fence {
 	return list
 }
 
-// bisectInvalidData writes tasks that include an item that the database rejects. It commits each half separately until
-// it has isolated that item.
+// bisectInvalidData commits a batch in which the database has rejected an item. It splits the batch in half repeatedly
+// until the invalid item is isolated, and stores all other items.
 func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*writeTask, cause error) []taskResult {
 	if len(tasks) > 1 {
 		return w.commitInOrder(ctx, slices.Chunk(tasks, (len(tasks)+1)/2))
@@ -222,8 +225,8 @@ func (w *Writer) commitSeparately(ctx context.Context, tasks []*writeTask, cause
 	return w.commitInOrder(ctx, slices.Chunk(tasks, 1))
 }
 
-// commitInOrder commits batches of tasks sequentially. After a write fails, later writes of the same account must not
-// overtake it, so they fail with the same error.
+// commitInOrder commits batches of tasks one after another. If a task fails, the later tasks of the same account fail
+// with the same error, so that an account's writes never commit out of order.
 func (w *Writer) commitInOrder(ctx context.Context, parts iter.Seq[[]*writeTask]) (outcomes []taskResult) {
 	account, lastErr := "", error(nil)
 	for part := range parts {

@@ -24,7 +24,7 @@ type digestBatcher struct {
 	wakeCh chan struct{}
 
 	mu      sync.Mutex
-	batches []*digestBatch // ordered by their first request
+	batches []*digestBatch // ordered by the arrival of each batch's first request
 	stopped bool
 }
 
@@ -46,7 +46,8 @@ func newDigestBatcher() *digestBatcher {
 	return &digestBatcher{wakeCh: make(chan struct{}, maxDigestQueries)}
 }
 
-// fetch returns the digest of an agent's rows in a table, or of a rel agent's links.
+// fetch returns the digest of the rows that a caching agent has in a table. If links is true, table is a link table and
+// agent is a value of its rel_agent column.
 func (d *digestBatcher) fetch(ctx context.Context, table string, links bool, agent string) (store.Digest, error) {
 	result := make(chan digestResult, 1)
 	if !d.enqueue(table, links, agent, result) {

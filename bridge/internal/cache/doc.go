@@ -1,13 +1,16 @@
 // Package cache writes the resources that agents report to Clouddriver's cache tables, and reads them back for
 // comparison.
 //
+// Stored data is compared with a cluster one row group (linkv1.Group) at a time. A row group is an account's rows of
+// one type, or its links from one type to another.
+//
 // Invariants:
-//   - The writes of one account take effect in submission order, each in one transaction with all of its changes.
-//     Writes of many accounts share a transaction.
+//   - The writes of one account take effect in submission order. All changes of a write commit in one transaction.
+//     Writes of many accounts can share a transaction.
 //   - A write commits only while its holder and epoch match the account's fence. Otherwise it fails with ErrFenced and
 //     changes nothing.
-//   - IDs, agent names and hashes are computed here, from the key and the account that the caller is authorized for. A
-//     body that contradicts them is rejected.
+//   - The writer computes IDs, caching agent names and hashes itself, from the key and the account that the caller is
+//     authorized for. It rejects a body that contradicts them.
 //   - A row that cannot be stored is rejected and reported, and the rest of its write is stored.
 //   - Transient failures are retried indefinitely. The queue is bounded in bytes and count, and Submit blocks while it
 //     is full.

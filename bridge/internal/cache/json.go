@@ -17,7 +17,7 @@ import (
 // exceeds Jackson's limits would break every view that includes it, even for other accounts' resources.
 const (
 	maxJSONDepth      = limits.BodyDepth
-	maxNumberLength   = limits.BodyNumberLength // characters
+	maxNumberLength   = limits.BodyNumberLength // in characters
 	maxFieldNameBytes = limits.BodyNameBytes    // Jackson accepts field names of 50,000 characters
 )
 
@@ -343,7 +343,7 @@ func parseHex4(data []byte) (n int, err error) {
 	return n, nil
 }
 
-// nameSet is a set of field names. Small sets use an array instead of a map.
+// fieldNameSet is a set of JSON field names. It stores the first names in an array, so that a small set needs no map.
 type fieldNameSet struct {
 	inline      [12][]byte
 	inlineCount int

@@ -9,8 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maxCustomKinds limits the custom kinds of an account whose policy caches all kinds, so that one account cannot
-// exhaust the table limit that all accounts share.
+// maxCustomKinds limits the custom kinds of an account whose policy caches all kinds. All accounts share one limit on
+// the number of tables, and a single account must not exhaust it.
 const maxCustomKinds = limits.KindsPerAccount
 
 // kindFilter restricts an account's rows to the kinds in its cache policy, regardless of what the agent sends.
@@ -18,10 +18,11 @@ type kindFilter struct {
 	allowAll bool
 	// included and excluded are sets of lowercase type names.
 	included, excluded map[string]bool
-	// maxAdmitted is how many additional types are allowed. It accounts for kinds in the policy that only the API
-	// server can resolve: plurals, short names and kinds without their group.
+	// maxExtraTypes is how many types outside the included set are allowed. A policy may name a kind by its plural, by
+	// its short name or without its API group. Only the API server can resolve such a name, so the filter cannot match
+	// it to a type.
 	maxExtraTypes int
-	// admitted is the set of additional types that have been seen so far.
+	// extraTypes is the set of types outside the included set that have been allowed so far.
 	extraTypes map[cats.Type]bool
 }
 
@@ -61,8 +62,8 @@ func (f *kindFilter) includes(t cats.Type) bool {
 		f.extraTypes[t])
 }
 
-// admit returns an error if the account may not have rows of type t. It records an additional type in admitted while
-// the limit allows.
+// admit returns an error if the account may not have rows of type t. It adds an unlisted type to extraTypes, unless
+// maxExtraTypes is reached.
 func (f *kindFilter) admit(t cats.Type) error {
 	name := strings.ToLower(string(t))
 	switch {

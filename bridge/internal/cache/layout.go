@@ -14,7 +14,7 @@ type tableLayout struct {
 	loadedAt time.Time
 }
 
-// layoutTTL is how long the table layout is cached.
+// tableLayoutTTL is how long the table layout is cached.
 const tableLayoutTTL = 10 * time.Second
 
 func (w *Writer) loadProbes(ctx context.Context) ([]store.TableProbe, error) {
@@ -53,15 +53,17 @@ func (w *Writer) invalidateLayout() {
 	w.layout = tableLayout{}
 }
 
-// writtenGroup identifies the rows of a type, or its links to relType.
+// rowGroupKey identifies a row group: the rows of typ or, if relType is set, the links from typ to relType.
 type rowGroupKey struct {
 	typ     cats.Type
 	relType string
 }
 
-// recordWrittenGroups invalidates the layout when a committed task is this writer's first to store a group. Otherwise
-// the group would appear empty to an agent that restarts within layoutTTL, and stale rows would not be deleted. It does
-// not take layoutMu, which is held during queries.
+// recordWrittenRowGroups records the row groups that a committed task wrote to. The first write to a row group
+// invalidates the cached table layout. Otherwise the row group would appear empty to an agent that restarts within
+// tableLayoutTTL, and its stale rows would not be deleted.
+//
+// It does not take layoutMu, because that mutex is held during queries.
 func (w *Writer) recordWrittenRowGroups(t *writeTask) {
 	var previous rowGroupKey
 	for i := range t.items {

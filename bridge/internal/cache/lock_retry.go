@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// lockRetryQueue holds the accounts whose rows are locked by another transaction. An attempt can occupy a worker for
-// the database's whole lock wait timeout. These accounts are therefore retried one at a time, each in its own
-// transaction, and for at most half of the time, so that other accounts still make progress.
+// lockRetryQueue holds the accounts whose rows are locked by another transaction. A retry can occupy a worker for the
+// database's whole lock wait timeout. To let other accounts make progress, only one retry runs at a time, in its own
+// transaction. Each retry is followed by a pause of the same length.
 type lockRetryQueue struct {
 	accounts []*accountQueue
 	// attemptStartedAt is when the current attempt started, or zero if none is in progress.

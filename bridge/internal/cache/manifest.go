@@ -9,8 +9,9 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// This file validates the assumptions that Clouddriver's KubernetesManifest class makes about a manifest. Its accessors
-// throw if they are violated, so one invalid resource breaks every view that includes it, even for other accounts.
+// This file checks that a manifest has the structure that Clouddriver's KubernetesManifest class assumes. The accessors
+// of that class throw an exception otherwise. One invalid resource would then break every view that includes it, even
+// for other accounts.
 
 // readManifest reads a manifest and validates it against key.
 func (r *jsonReader) readManifest(key cats.Key) error {

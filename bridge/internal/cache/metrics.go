@@ -25,7 +25,8 @@ type metrics struct {
 	busyWorkers                                     prometheus.Gauge
 	workerTime                                      busy.Loop
 
-	// rowsPut and linksPut duplicate rows and links, for the admin API.
+	// totalRows and totalLinks have the same values as rowsCommitted and linksCommitted. Writer.Totals reads them for
+	// the admin API.
 	totalRows, totalLinks atomic.Uint64
 }
 

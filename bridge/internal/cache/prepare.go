@@ -127,7 +127,8 @@ func (w *Writer) newLinkItem(account string, l *linkv1.Link) (writeItem, error) 
 	return it, nil
 }
 
-// validateType checks that t is a valid kind, because this input from an agent becomes a table name.
+// validateType checks that t is a valid kind and that its table exists or may be created. The type comes from an agent
+// and becomes part of a table name, so it cannot be trusted.
 func (w *Writer) validateType(t cats.Type) error {
 	if t == "" || len(t) > 253 {
 		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), maxQuotedLength))

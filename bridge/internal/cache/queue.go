@@ -15,11 +15,12 @@ import (
 // queue holds tasks by account. A worker takes the tasks of many accounts in one batch. Only one worker handles an
 // account at a time, which preserves the order of its tasks.
 type queue struct {
-	// bytes and changes bound the queue. A task acquires them in this order, and releases them when it finishes.
+	// byteCapacity and changeCapacity are semaphores that bound the queue. A task acquires byteCapacity first, and
+	// releases both when it finishes.
 	byteCapacity, changeCapacity *semaphore.Weighted
 	maxBytes, maxChanges         int64
 	workerCount                  int
-	// Each value sent on wake wakes one worker.
+	// Each value sent on wakeCh wakes one worker.
 	wakeCh chan struct{}
 	// ctx is canceled when the queue stops.
 	ctx    context.Context
@@ -40,8 +41,8 @@ type queueStats struct {
 	oldestEnqueuedAt time.Time
 	// blockedTime is the total time that Submit has waited for capacity.
 	blockedTime time.Duration
-	// saturation is the used fraction of the tighter limit, from 0 to 1. A task that exceeds the queue's capacity
-	// counts as 1.
+	// saturation is how full the queue is, from 0 to 1. It is measured in bytes or in changes, whichever is closer to
+	// its limit.
 	saturation float64
 }
 
@@ -50,9 +51,9 @@ type accountQueue struct {
 	account              string
 	tasks                []*writeTask
 	inProgress           bool
-	inProgressEnqueuedAt time.Time // of the first task in progress
+	inProgressEnqueuedAt time.Time // when the first task in progress was enqueued
 	scheduled            bool
-	// blocked is true if the account's last attempt timed out on a row that another transaction had locked.
+	// blockedByLock is true if the account's last attempt timed out on a row that another transaction had locked.
 	blockedByLock bool
 }
 
@@ -65,7 +66,8 @@ func newQueue(maxBytes, maxChanges, workers int) *queue {
 	}
 }
 
-// cost returns the capacity that a task needs. A task that exceeds the total capacity waits until the queue is empty.
+// requiredCapacity returns the queue capacity that a task needs. The result is capped at the total capacity, so an
+// oversized task waits until the queue is empty.
 func (q *queue) requiredCapacity(t *writeTask) (bytes, changes int64) {
 	return min(int64(t.sizeBytes), q.maxBytes), min(int64(len(t.items)), q.maxChanges)
 }
@@ -134,8 +136,8 @@ func (q *queue) add(t *writeTask) bool {
 	return true
 }
 
-// schedule appends an account that has tasks and no worker to the ready list, or to the lock retry queue if it is
-// blocked. The caller must hold q.mu.
+// schedule appends an account to readyAccounts if it has tasks and no worker. An account that is blocked by a row lock
+// goes to the lock retry queue instead. The caller must hold q.mu.
 func (q *queue) schedule(aq *accountQueue) {
 	if len(aq.tasks) == 0 || aq.inProgress || aq.scheduled {
 		return
@@ -160,11 +162,14 @@ func (q *queue) isIdle(account string) bool {
 	return q.accounts[account] == nil
 }
 
-// takeBatch returns the tasks for one transaction: the first task of each ready account, and then more tasks of the
-// same accounts, up to the limits. The tasks of one account are in order and have the same fence. The caller owns the
-// accounts until releaseAccounts. If the backlog exceeds one transaction, a worker takes only its share of the
-// accounts, so that the other workers are not idle. Barriers at the front of a queue are returned separately, and must
-// be finished immediately.
+// takeBatch removes and returns the tasks for one transaction. It takes the first task of each ready account, and then
+// further tasks of those accounts until maxBytes or maxChanges is reached. The tasks of one account are in order and
+// have the same fence. The caller owns the accounts until it calls releaseAccounts.
+//
+// If the backlog exceeds one transaction, takeBatch takes only one worker's share of the accounts, so that the other
+// workers are not idle.
+//
+// Barrier tasks at the front of an account's queue are returned separately. The caller must finish them immediately.
 func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*writeTask) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -249,8 +254,8 @@ func (q *queue) releaseCapacity(tasks []*writeTask) {
 	}
 }
 
-// releaseAccounts makes the accounts of tasks available to other workers, and requeues the locked tasks at the front.
-// It returns the accounts that were not already blocked by a row lock.
+// releaseAccounts makes the accounts of the finished tasks available to other workers. It puts the tasks in locked back
+// at the front of their queues, and returns the accounts that are newly blocked by a row lock.
 func (q *queue) releaseAccounts(tasks, locked []*writeTask) (newlyLocked []string) {
 	q.mu.Lock()
 	newlyLocked = q.requeueLocked(locked)
@@ -279,7 +284,7 @@ func (q *queue) releaseAccounts(tasks, locked []*writeTask) (newlyLocked []strin
 	return newlyLocked
 }
 
-// closeIntake rejects all further tasks.
+// stopAccepting makes the queue reject all further tasks.
 func (q *queue) stopAccepting() {
 	q.mu.Lock()
 	q.stopped = true

@@ -14,13 +14,15 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// recountInterval is the minimum time between two counts of the rows of an account that has reached a quota.
+// recountInterval is the minimum time between two queries that count the rows of an account at its quota.
 const recountInterval = 30 * time.Second
 
-// quotas restricts each account to its allowed kinds, and limits its applications and links. Applications are the only
-// rows that accounts share, and views traverse links. Every put is counted as new without a query. Only when this
-// estimate exceeds the limit are the stored rows counted and compared with the write, so a well-behaved account causes
-// no extra queries.
+// quotaTracker restricts each account to its allowed kinds, and limits its number of applications and links.
+// Applications are limited because they are the only rows that accounts share. Links are limited because Clouddriver's
+// views traverse them.
+//
+// The tracker estimates usage by counting every put as a new item. It queries the stored rows only when the estimate
+// exceeds the limit, so an account well below its limits causes no extra queries.
 type quotaTracker struct {
 	maxApplications, maxLinks int
 	policyFor                 func(account string) *linkv1.CachePolicy
@@ -32,7 +34,7 @@ type quotaTracker struct {
 // accountUsage is the quota state of one account.
 type accountUsage struct {
 	applications, links quotaCounter
-	// policy is the policy from which kinds was built.
+	// policy is the cache policy from which kindFilter was built.
 	policy     *linkv1.CachePolicy
 	kindFilter *kindFilter
 }
@@ -88,7 +90,7 @@ func (w *Writer) FilterCachedTypes(account string, types []string) []string {
 	return slices.DeleteFunc(types, func(t string) bool { return !kinds.includes(cats.Type(t)) })
 }
 
-// quota is a per-account limit on one class of items.
+// quotaDefinition describes one per-account limit: either on applications or on links.
 type quotaDefinition struct {
 	limit       int
 	description string
@@ -147,8 +149,8 @@ func (w *Writer) enforceQuotas(ctx context.Context, t *writeTask) {
 	}
 }
 
-// findOverQuota returns the identities of the items that exceed the quota, and the number of items that it admitted as
-// new.
+// findOverQuota returns the identities of the puts that exceed the quota. admitted is the number of puts for which it
+// reserved quota.
 func (w *Writer) findOverQuota(ctx context.Context, account string, c quotaDefinition,
 	puts []*writeItem) (overQuota map[string]bool, admitted int) {
 	full, recount := w.tryReserveQuota(account, c, len(puts))
@@ -158,7 +160,8 @@ func (w *Writer) findOverQuota(ctx context.Context, account string, c quotaDefin
 	if recount {
 		total, err := c.count(ctx, account)
 		if err != nil {
-			return nil, w.forceReserveQuota(account, c, len(puts)) // the write will handle the same database error
+			// Allow the puts. The write itself will get the same database error and handle it.
+			return nil, w.forceReserveQuota(account, c, len(puts))
 		}
 		w.recordStoredCount(account, c, total)
 		if full, _ = w.tryReserveQuota(account, c, len(puts)); !full {
@@ -194,8 +197,8 @@ func (w *Writer) findOverQuota(ctx context.Context, account string, c quotaDefin
 	return overQuota, admitted
 }
 
-// tryReserve reserves quota for n items. If they do not fit, full is true, and recount reports whether a new count is
-// due.
+// tryReserveQuota reserves quota for n items. If they do not fit, it reserves nothing and full is true. recount then
+// reports whether it is time to count the stored items again.
 func (w *Writer) tryReserveQuota(account string, c quotaDefinition, n int) (full, recount bool) {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
@@ -208,7 +211,7 @@ func (w *Writer) tryReserveQuota(account string, c quotaDefinition, n int) (full
 	return false, false
 }
 
-// forceReserve reserves quota for n items, even if that exceeds the limit.
+// forceReserveQuota reserves quota for n items, even if that exceeds the limit.
 func (w *Writer) forceReserveQuota(account string, c quotaDefinition, n int) int {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()

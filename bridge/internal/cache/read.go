@@ -16,8 +16,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// foreignIDPrefix starts the entry key of a row whose ID does not belong to this account and type. It cannot clash with
-// a path, because a path has no colon before its first slash.
+// foreignIDPrefix marks the entry key of a row whose ID names a different account or type. Such a key cannot clash with
+// a normal entry key (cats.Key.Path), which has no colon before its first slash.
 const foreignIDPrefix = "id:"
 
 // VerifyMode controls whether Digest verifies the stored hashes against the content of the rows.
@@ -32,8 +32,8 @@ const (
 	VerifyAlways
 )
 
-// Digest returns the count and the XOR of the hashes of a group (linkv1.Digest). It first waits for the account's
-// submitted writes.
+// Digest returns the number of entries in a row group and the XOR of their hashes (linkv1.Digest). It first waits for
+// the account's submitted writes.
 func (w *Writer) Digest(ctx context.Context, account string, g *linkv1.Group, mode VerifyMode) (count, xor uint64,
 	err error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
@@ -75,7 +75,7 @@ func (w *Writer) Digests(ctx context.Context, accounts []string, t cats.Type) (m
 	return all, nil
 }
 
-// verifiedDigest computes the digest from the content of the rows, instead of trusting the stored hashes.
+// recomputeDigest computes a row group's digest from the content of its rows, instead of trusting the stored hashes.
 func (w *Writer) recomputeDigest(ctx context.Context, account string, g *linkv1.Group) (count, xor uint64, err error) {
 	entries, err := w.readEntries(ctx, account, g)
 	for _, e := range entries {
@@ -90,7 +90,8 @@ func (w *Writer) recomputeDigest(ctx context.Context, account string, g *linkv1.
 	return count, xor, err
 }
 
-// Entries lists a group, sorted by key in byte order. It first waits for the account's submitted writes.
+// Entries lists the keys and hashes of a row group, sorted by key in byte order. It first waits for the account's
+// submitted writes.
 func (w *Writer) Entries(ctx context.Context, account string, g *linkv1.Group) ([]*linkv1.Entry, error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (w *Writer) Entries(ctx context.Context, account string, g *linkv1.Group) (
 	return entries, nil
 }
 
-// entry is the key and hash of one stored row or link.
+// storedEntry is the key and hash of one stored row or link.
 type storedEntry struct {
 	key  string
 	hash uint64
@@ -116,8 +117,8 @@ type storedEntry struct {
 // editedLinkHash is the hash of a link whose columns do not match its ID. All other links have hash 0.
 const editedLinkHash = 1
 
-// maxEntryReaders limits the concurrent reads of whole groups. After an upgrade of all agents, most groups differ by a
-// row, and connections must remain available for heartbeats.
+// maxConcurrentEntryReads limits how many row groups are read in full at the same time. After all agents are upgraded,
+// most row groups differ by a row and must be read. The limit keeps database connections available for heartbeats.
 const maxConcurrentEntryReads = 4
 
 func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Group) ([]storedEntry, error) {
@@ -147,8 +148,8 @@ func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Grou
 	return entries, err
 }
 
-// entryKey returns the snapshot key for a row ID. A row that does not belong to the account and type keeps its ID in
-// the key, so that it can be swept.
+// entryKeyFromRowID returns the key under which a row appears in a snapshot. If the ID names a different account or
+// type, the key contains the whole ID, so that Sweep can delete the row.
 func entryKeyFromRowID(account string, t cats.Type, id string) string {
 	owner, key, err := cats.ParseID(id)
 	if err != nil || key.Type != t || t != cats.Applications && owner != account {
@@ -157,7 +158,7 @@ func entryKeyFromRowID(account string, t cats.Type, id string) string {
 	return key.Path()
 }
 
-// entryID is the inverse of entryKey.
+// rowIDFromEntryKey is the inverse of entryKeyFromRowID.
 func rowIDFromEntryKey(account string, t cats.Type, entry string) (string, error) {
 	if id, foreign := strings.CutPrefix(entry, foreignIDPrefix); foreign {
 		return id, nil
@@ -178,7 +179,7 @@ func (w *Writer) waitForWrites(ctx context.Context, account string) error {
 	return err
 }
 
-// StoredGroups lists the groups in which the account has rows or links, including those left by a previous
+// StoredGroups lists the row groups in which the account has rows or links, including row groups left by a previous
 // configuration.
 func (w *Writer) StoredGroups(ctx context.Context, account string) ([]*linkv1.Group, error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
@@ -205,7 +206,7 @@ func (w *Writer) findAccountTables(ctx context.Context, account string) (map[sto
 		return nil, err
 	}
 	tables := map[store.TableProbe]cats.Type{}
-	// A statement with a few hundred SELECTs is still fast.
+	// Probe 200 tables with each query. A UNION of that many SELECTs is still fast.
 	for part := range slices.Chunk(probes, 200) {
 		found, err := w.opts.Store.ProbeAccount(ctx, account, part)
 		if store.IsNoTable(err) {

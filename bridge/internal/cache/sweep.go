@@ -17,8 +17,8 @@ import (
 // sweepBatchSize is how many rows one transaction of a sweep deletes.
 const sweepBatchSize = 500
 
-// Sweep deletes the entries of a group that a complete snapshot does not contain. keys are entry keys from Entries.
-// Like a write, it is fenced and runs after the account's earlier writes.
+// Sweep deletes the given entries from a row group. keys are the keys from Entries that a complete snapshot does not
+// contain. Like a write, a sweep is fenced and runs after the account's earlier writes.
 func (w *Writer) Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int,
 	err error) {
 	account := fence.Account
@@ -61,10 +61,13 @@ func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []wri
 	return deleted, nil
 }
 
-// SweepLeftovers deletes the rows and links of a group that are stored under other caching agent names of the same
-// account. They come from polling with several cache threads before the account had an agent, or from before a kind was
-// added to the account's customResources. Clouddriver would otherwise merge them with the current rows forever. Call it
-// once the group is in sync, so that current rows already replace the leftovers.
+// SweepLeftovers deletes the leftovers of a row group: rows and links of the account that are stored under an outdated
+// caching agent name. Clouddriver would otherwise merge them with the current rows forever.
+//
+// Leftovers have two causes. Clouddriver polled the account with several cache threads before the account had an agent,
+// or a kind was later added to the account's customResources.
+//
+// Call SweepLeftovers only after the row group is in sync, so that current rows exist before the leftovers are deleted.
 func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv1.Group) (deleted int, err error) {
 	account := fence.Account
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
@@ -81,8 +84,8 @@ func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv
 	})
 }
 
-// deleteUntilEmpty deletes the items that find returns until it returns none. It cannot rely on a transaction's count
-// of deleted rows, because writes of other accounts share the transaction.
+// deleteUntilEmpty repeatedly calls find and deletes the returned items, until find returns no items. It counts the
+// items itself, because a transaction's count of deleted rows includes the writes of other accounts.
 func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find func() ([]writeItem, error)) (
 	deleted int, err error) {
 	for first := ""; ; {
@@ -103,8 +106,9 @@ func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find f
 	}
 }
 
-// FindLeftovers returns, for each included account, the groups that have rows or links under an unexpected caching
-// agent name. It queries only the distinct names in each table, so its cost does not depend on the number of rows.
+// FindLeftovers returns, for each account that include selects, the row groups that have rows or links under an
+// unexpected caching agent name. It queries only the distinct names in each table, so its cost does not depend on the
+// number of rows.
 func (w *Writer) FindLeftovers(ctx context.Context, include func(account string) bool) (map[string][]*linkv1.Group,
 	error) {
 	rows, links, err := w.opts.Store.CacheTables(ctx)
@@ -171,10 +175,14 @@ func (w *Writer) tableType(ctx context.Context, table string) (cats.Type, error)
 	return key.Type, nil
 }
 
-// Remove revokes an account's fence and deletes all of its data from Clouddriver's tables, regardless of the writer. If
-// a session attaches the account in the meantime, Remove stops without an error, because that session resyncs the
-// remaining rows. If the account has not been attached since the last removal, its rows come from Clouddriver's own
-// polling and are kept.
+// Remove revokes an account's fence and deletes all of the account's data from Clouddriver's tables, no matter who
+// wrote it.
+//
+// If a session attaches the account during the removal, Remove stops without an error, because that session resyncs the
+// remaining rows.
+//
+// If the account has not been attached since its last removal, Remove deletes nothing. Any rows then come from
+// Clouddriver's own polling.
 func (w *Writer) Remove(ctx context.Context, account string) (deleted int, err error) {
 	epoch, _, err := w.opts.Store.Attach(ctx, account, "", 0)
 	if err != nil || w.removals.isAlreadyRemoved(account, epoch) {
@@ -212,13 +220,13 @@ func (r *removalHistory) record(account string, epoch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.epochs) >= maxTrackedRemovals {
-		clear(r.epochs) // a repeated removal of these accounts scans their rows again
+		clear(r.epochs) // Forgetting is safe: a repeated removal only scans the account's rows again.
 	}
 	r.epochs[account] = epoch
 }
 
-// isRepeat reports whether epoch directly follows a completed removal, which means that the account was not attached in
-// between.
+// isAlreadyRemoved reports whether the account's last removal completed at the previous epoch. In that case no session
+// has attached the account since.
 func (r *removalHistory) isAlreadyRemoved(account string, epoch uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -231,8 +239,9 @@ func (r *removalHistory) isAlreadyRemoved(account string, epoch uint64) bool {
 	return true
 }
 
-// checkReattached returns nil if a session attached the account during its removal. Otherwise another removal took the
-// fence. That removal may not finish, so it returns an error and the caller must retry.
+// checkReattached determines why a removal lost its fence. It returns nil if a session has attached the account. If
+// another removal took the fence, it returns an error so that the caller retries, because the other removal may not
+// finish.
 func (w *Writer) checkReattached(ctx context.Context, account string) error {
 	fences, err := w.opts.Store.Fences(ctx)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 // all accounts.
 const maxTables = limits.Tables
 
-// knownTables caches which tables exist, so that the database is queried once for each.
+// knownTables caches the names of the tables that exist, so that the database is queried only once per table.
 type knownTables struct {
 	mu    sync.Mutex
 	names map[string]bool
 }
 
-// ensure creates the missing tables for changes, the row table and link table together, as Clouddriver does. It creates
-// no tables for a type that has only deletions, and returns the row table names of those types instead.
+// createMissing creates the tables that changes need. Like Clouddriver, it creates a row table and its link table
+// together. If a type has no tables and only deletions, it creates nothing and adds the row table's name to missing.
 func (k *knownTables) createMissing(ctx context.Context, s *store.Store, changes []store.TableChange) (
 	missing map[string]bool, err error) {
 	missing = map[string]bool{}

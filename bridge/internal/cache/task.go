@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// task is a write that has been converted to database rows and links.
+// writeTask is a Write that has been converted to database rows and links.
 type writeTask struct {
 	account    string
 	holder     string
@@ -18,7 +18,7 @@ type writeTask struct {
 	enqueuedAt time.Time
 	// rejected lists the changes that failed validation before the write was queued.
 	rejected []*linkv1.Rejected
-	// barrier is true for a task that writes nothing and finishes once the account's earlier tasks have finished.
+	// isBarrier is true for a task that writes nothing and finishes once the account's earlier tasks have finished.
 	isBarrier bool
 	onDone    func(taskResult)
 	// cleanups are called when the task finishes, regardless of its outcome.
@@ -29,14 +29,14 @@ func (t *writeTask) fence() store.Fence {
 	return store.Fence{Account: t.account, Holder: t.holder, Epoch: t.epoch}
 }
 
-// outcome is the result of a task.
+// taskResult is the result of a writeTask.
 type taskResult struct {
 	rejected []*linkv1.Rejected
 	deleted  int
 	err      error
 }
 
-// item is a new state of one row or one link.
+// writeItem is a put or a delete of one row or one link.
 type writeItem struct {
 	typ   cats.Type // the type of the row, or of the link's source
 	isPut bool
@@ -47,7 +47,7 @@ type writeItem struct {
 	entryKey string
 }
 
-// identity returns a key that is equal for all states of the same row or link.
+// identity returns a key that is the same for all items that affect the same row or link.
 func (i *writeItem) identity() string {
 	if i.link != nil {
 		return i.link.UUID
@@ -78,7 +78,8 @@ var typesWithLowercaseNames = func() map[cats.Type]bool {
 	return set
 }()
 
-// tableChanges groups the latest state of each item by table. The tasks of an account must be in order.
+// tableChanges groups the items of tasks by table, and skips the accounts in fenced. If several items affect the same
+// row or link, only the last is kept. The tasks of an account must therefore be in order.
 func (w *Writer) tableChanges(tasks []*writeTask, fenced map[string]bool) []store.TableChange {
 	last := map[string]*writeItem{}
 	order := make([]string, 0, len(tasks))
@@ -125,7 +126,8 @@ func (w *Writer) tableChanges(tasks []*writeTask, fenced map[string]bool) []stor
 	return list
 }
 
-// collisionRejections returns rejections for the task's rows that collided with an existing ID under the collation.
+// collisionRejections returns a rejection for each of the task's rows that is in rows. Those rows were not stored,
+// because MySQL's collation treats their IDs as equal to existing IDs.
 func collisionRejections(t *writeTask, rows []store.Row) (list []*linkv1.Rejected) {
 	for _, r := range rows {
 		for i := range t.items {

@@ -43,8 +43,8 @@ type Options struct {
 	Policy func(account string) *linkv1.CachePolicy
 	// MaxApplications and MaxLinks are per-account limits. The defaults are 10,000 and 5,000,000.
 	MaxApplications, MaxLinks int
-	// VerifyRate is how many rows and links per second are verified against their hashes when groups are checked. The
-	// default is 1,000, and a negative value disables verification.
+	// VerifyRate is how many rows and links per second Digest verifies against their stored hashes. The default is
+	// 1,000, and a negative value disables verification.
 	VerifyRate int
 	// BridgeCount returns the number of bridges that share VerifyRate. If it is nil, the count is 1.
 	BridgeCount func() int
@@ -59,7 +59,7 @@ type Writer struct {
 	opts          Options
 	queue         *queue
 	digestBatcher *digestBatcher
-	// readerSlots is a semaphore for reads of whole groups.
+	// entryReadSlots is a semaphore that limits concurrent reads of whole row groups.
 	entryReadSlots chan struct{}
 	tables         knownTables
 	removals       removalHistory
@@ -67,12 +67,12 @@ type Writer struct {
 	customResources customResourceIndex
 	quotas          *quotaTracker
 	metrics         *metrics
-	// verifyLimiter limits how many full rows digests read, as opposed to only an index.
+	// verifyLimiter limits the rate at which Digest reads full rows. Reads of only the index are not limited.
 	verifyLimiter *rate.Limiter
 
 	layoutMu sync.Mutex
 	layout   tableLayout
-	// writtenGroups has a writtenGroup key for each group that this writer has stored.
+	// writtenRowGroups has a rowGroupKey for each row group that this writer has written to.
 	writtenRowGroups sync.Map
 	layoutOutdated   atomic.Bool
 }
@@ -108,15 +108,15 @@ func New(opts Options) *Writer {
 			accounts:        map[string]*accountUsage{},
 		},
 	}
-	// Start with an empty token bucket, because all groups are compared at the same time when a bridge starts.
+	// Start with an empty token bucket, because all row groups are compared at the same time when a bridge starts.
 	w.verifyLimiter = rate.NewLimiter(rate.Limit(opts.VerifyRate), verifyBurst(opts.VerifyRate))
 	w.verifyLimiter.AllowN(time.Now(), w.verifyLimiter.Burst())
 	w.metrics = newMetrics(opts.Metrics, w.queue, opts.Workers)
 	return w
 }
 
-// verifyBurst returns the number of rows that the rate allows in five minutes, the default check interval. A larger
-// group is verified only on request.
+// verifyBurst returns the burst size of verifyLimiter: the number of rows that the rate allows in five minutes, which
+// is the default check interval. A larger row group is verified only with VerifyAlways.
 func verifyBurst(perSecond int) int { return perSecond * 300 }
 
 // Write is one batch of an account's changes.
@@ -136,9 +136,10 @@ type Result struct {
 	Err error
 }
 
-// Submit validates a write and queues it, blocking while the queue is full. done is called once after the commit, from
-// another goroutine and in the order of the account's writes, and must not block. If Submit returns an error, done is
-// never called.
+// Submit validates a write and queues it. It blocks while the queue is full.
+//
+// Another goroutine calls done once the write has committed or failed, in the order of the account's writes. done must
+// not block. If Submit returns an error, done is never called.
 func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) error {
 	t := w.newTask(write)
 	w.enforceQuotas(ctx, t)
@@ -188,7 +189,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	return err
 }
 
-// Totals returns how many rows and links were committed since the start.
+// Totals returns how many rows and links this writer has committed.
 func (w *Writer) Totals() (rows, links uint64) {
 	return w.metrics.totalRows.Load(), w.metrics.totalLinks.Load()
 }

@@ -88,7 +88,7 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 
 var validLogLevels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
 
-// validatePatterns reports an empty list and invalid account name patterns.
+// validateAccountPatterns records a problem if the list of account name patterns is empty or has an invalid pattern.
 func (r *decoder) validateAccountPatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
 		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)

@@ -45,7 +45,7 @@ func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResu
 			return ok
 		})
 	})
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parse joins its errors
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parseWithEnv returns the result of errors.Join.
 		result.Problems = joined.Unwrap()
 	}
 	return result
@@ -64,7 +64,7 @@ func (c *Config) Doubts() (warnings []string) {
 			kinds = append(kinds, limited.KubernetesKind)
 		}
 		for _, kind := range kinds {
-			// Agents accept plurals, as kubectl does.
+			// Skip kinds with an API group, built-in kinds and plurals. Agents accept plurals, as kubectl does.
 			if strings.Contains(kind, ".") || strings.HasSuffix(kind, "s") || cats.ParseType(kind).Native() {
 				continue
 			}

@@ -41,7 +41,7 @@ type Config struct {
 
 // Database configures the connection to Clouddriver's database.
 type Database struct {
-	// DSN is the data source name. Loading adds CAFile as the parameter caFile, which package store handles.
+	// DSN is the data source name. Load appends CAFile to it as the parameter caFile, which package store handles.
 	DSN            string
 	PasswordFile   string
 	CAFile         string
@@ -76,7 +76,8 @@ func (d Database) Password() (string, error) {
 type Agents struct {
 	Address   string
 	Advertise string
-	// Registry has the agent image and chart. ImagePullSecret names the Secret that agents pull the image with.
+	// Registry is the registry that hosts the agent image and chart. ImagePullSecret names the Secret that agents pull
+	// the image with.
 	Registry, ImagePullSecret string
 	// Own is an address at which agents reach this specific bridge.
 	Own       string
@@ -168,13 +169,13 @@ type Cache struct {
 // Accounts configures account policies, groups, limits and automatic removal.
 type Accounts struct {
 	Policies AccountPolicies
-	// Groups each deploy to several accounts under one account name.
+	// Groups are accounts that each deploy to several member accounts.
 	Groups Groups
-	// GroupBrake is the circuit breaker threshold: the percentage of accounts whose last change may have failed before
-	// group deployments are blocked. Zero disables the circuit breaker.
+	// GroupBrake is the circuit breaker threshold, as a percentage of the recently changed accounts. Group deployments
+	// are blocked while the last change has failed in more accounts than that. Zero disables the circuit breaker.
 	GroupBrake int
-	// Maximum and MaximumBytes limit the number and total size of account declarations in the installation. The
-	// OfIdentity fields are the same limits for one identity. Zero means no limit.
+	// Maximum and MaximumBytes limit the number and total size of account declarations in the installation.
+	// MaximumOfIdentity and MaximumBytesOfIdentity are the same limits for each agent identity. Zero means no limit.
 	Maximum, MaximumBytes                     int
 	MaximumOfIdentity, MaximumBytesOfIdentity int
 	// RemoveAfter is how long an account may be disconnected before it is removed. Zero means never.
@@ -194,8 +195,8 @@ type Dynamic struct {
 
 // Scan configures the import of Clouddriver's accounts by name pattern.
 type Scan struct {
-	// Stored matches accounts in Clouddriver's database, and Configured matches accounts from its other sources. Except
-	// excludes accounts from both.
+	// Stored, Configured and Except are account name patterns. Stored selects accounts from Clouddriver's database, and
+	// Configured selects accounts from Clouddriver's other sources. Except excludes accounts from both.
 	Stored, Configured, Except []string
 	// WithoutInterception imports changes made through Clouddriver's API at the next scan instead of immediately.
 	WithoutInterception bool
@@ -224,8 +225,8 @@ type Log struct {
 // FileVariable is the environment variable that specifies the configuration file if no argument does.
 const FileVariable = "FAIRLEAD_CONFIG"
 
-// Load reads a configuration from the defaults, then the file unless file is empty, and then the environment. lookupEnv
-// is usually os.LookupEnv. The returned error joins all problems.
+// Load builds a configuration from the defaults, the file and the environment. Each source overrides the previous one.
+// If file is "", no file is read. lookupEnv is usually os.LookupEnv. The returned error joins all problems.
 func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
@@ -234,8 +235,8 @@ func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	return Parse(file, content, lookupEnv)
 }
 
-// readConfigFile reads the file. A file that FileVariable specifies may be missing if its directory exists, because the
-// install manifests mount an optional ConfigMap.
+// readConfigFile returns the content of the configuration file. A missing file is not an error if FileVariable names it
+// and its directory exists, because the install manifests mount an optional ConfigMap there.
 func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte, error) {
 	if file == "" {
 		return nil, nil

@@ -24,8 +24,8 @@ func (r *decoder) addProblem(node *yaml.Node, format string, args ...any) {
 	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, fmt.Errorf(format, args...)))
 }
 
-// forEachKey calls visit once for each key of a mapping, with its path normalized by canonicalize. It reports duplicate
-// keys.
+// forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, normalized by canonicalize. It
+// records a problem for a duplicate key and skips it.
 func (r *decoder) forEachKey(
 	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
@@ -79,7 +79,8 @@ type fieldDecoder = func(path string, value *yaml.Node)
 // fieldDecoders maps the valid keys of a mapping to their decoders.
 type fieldDecoders = map[string]fieldDecoder
 
-// fieldInto returns a decoder that stores a value in into. want describes the expected type in error messages.
+// decoderFor returns a fieldDecoder that stores the decoded value in the pointer into. want describes the expected type
+// in error messages.
 func (r *decoder) decoderFor(want string, into any) fieldDecoder {
 	return func(path string, n *yaml.Node) { r.decodeValue(n, path, want, into) }
 }
@@ -122,7 +123,8 @@ func (r *decoder) decodeValue(n *yaml.Node, path, want string, into any) {
 	}
 }
 
-// decodeInto decodes n, and also accepts numbers and booleans that are written as strings.
+// decodeInto decodes the YAML node n into a pointer. Unlike n.Decode, it also accepts numbers and booleans that are
+// written as strings.
 func decodeInto(into any, n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		return n.Decode(into)

@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Keys of earlier releases are always accepted, and their use is logged. renamedKeys maps a released path to its new
-// path. removedKeys maps a released path to the reason that it no longer has any effect.
+// Keys of earlier releases are always accepted, and their use is logged. renamedKeys maps the old path of a key to its
+// new path. removedKeys maps the path of a removed key to the reason that it has no effect.
 var (
 	renamedKeys = map[string]string{}
 	removedKeys = map[string]string{}

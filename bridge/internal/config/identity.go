@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-// listSetting is a setting that is a list of mappings and decodes itself.
+// listSetting is a setting whose value is a list of YAML mappings. Each such setting has its own decode method.
 type listSetting interface {
 	decode(r *decoder, n *yaml.Node, path string)
 	describeType() string

@@ -14,8 +14,7 @@ import (
 type CachePolicy struct {
 	// Accounts are name patterns, with * as a wildcard.
 	Accounts []string
-	// Kinds replaces the default kinds if it is not empty, and All selects every kind. OmitKinds excludes kinds in
-	// either case.
+	// Kinds replaces the default kinds if it is not empty. All selects every kind. OmitKinds always excludes its kinds.
 	Kinds, OmitKinds     []string
 	All                  bool
 	OnlySpinnakerManaged bool
@@ -73,7 +72,7 @@ func (r *decoder) decodeCachePolicies(n *yaml.Node) []CachePolicy {
 }
 
 func (r *decoder) decodeCustomResource(n *yaml.Node, path string) CustomResource {
-	c := CustomResource{Namespaced: true} // Clouddriver's default
+	c := CustomResource{Namespaced: true} // Clouddriver treats custom resources as namespaced by default.
 	r.decodeMapping(n, path, fieldDecoders{
 		"kubernetesKind": r.decoderFor("a kind", &c.KubernetesKind),
 		"spinnakerKind":  r.decoderFor("a Spinnaker kind", &c.SpinnakerKind),

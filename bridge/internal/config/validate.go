@@ -16,7 +16,8 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// requireSetting returns an error that includes fix if a required setting is empty.
+// requireSetting returns an error if the value of a required setting is empty. fix is the advice that the error
+// includes.
 func requireSetting(path, value, fix string) []error {
 	if value != "" {
 		return nil
@@ -56,14 +57,14 @@ func (c *Config) validateAgentImage() (problems []error) {
 		}
 	}
 	if name := c.Agents.ImagePullSecret; name != "" && len(validation.IsDNS1123Subdomain(name)) > 0 {
-		// The value is not quoted, because it may be the credential instead of the Secret's name.
+		// The error omits the value, because a user may have entered the credential instead of the Secret's name.
 		problems = append(problems, errors.New("agents.imagePullSecret: must be the name of a Kubernetes Secret "+
 			"(lowercase letters, digits, '-' and '.'), such as registry-credentials"))
 	}
 	return problems
 }
 
-// validate returns an error for each invalid setting, with its key and the fix.
+// validate returns an error for each invalid setting. Each error names the key and explains how to fix it.
 func (c *Config) validate() (problems []error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	require := func(path, value, fix string) { problems = append(problems, requireSetting(path, value, fix)...) }

@@ -9,17 +9,19 @@ import (
 	"time"
 )
 
-// Callers tracks the plugin calls in progress. A running Clouddriver always has at least one, its account stream.
+// CallTracker tracks the plugin's calls that are in progress. A running Clouddriver always has at least one such call:
+// its WatchAccounts stream.
 type CallTracker struct {
 	mu       sync.Mutex
 	inFlight int
 	// idle is closed while inFlight is 0, and idleSince is when inFlight last became 0.
 	idle      chan struct{}
 	idleSince time.Time
-	// everCalled is true after the first call, and version is the plugin version that was last reported.
+	// everCalled is true after the first call. pluginVersion is the version from the most recent User-Agent header of
+	// the plugin.
 	everCalled    bool
 	pluginVersion string
-	// earliestExpiry describes the certificate that expires first among those that remote plugins present.
+	// earliestExpiry describes the client certificate of a remote plugin that expires first.
 	earliestExpiry atomic.Pointer[certificateExpiry]
 }
 
@@ -43,8 +45,8 @@ func (c *CallTracker) Activity() Activity {
 	return Activity{Active: c.inFlight > 0, EverActive: c.everCalled, Since: c.idleSince, Version: c.pluginVersion}
 }
 
-// NewCallers returns a record without calls. It is separate from Server because components that the server depends on
-// read it.
+// NewCallTracker returns a tracker with no calls. The tracker is separate from Server, because some of the server's own
+// dependencies need to read it.
 func NewCallTracker() *CallTracker {
 	c := &CallTracker{idle: make(chan struct{}), idleSince: time.Now()}
 	close(c.idle)

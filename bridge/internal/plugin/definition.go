@@ -29,9 +29,9 @@ func accountToProto(a call.Account) (*clouddriverv1.Account, error) {
 	return m, nil
 }
 
-// cacheTypesAndAgents returns the table types and caching agent names that protect the account's rows from
-// Clouddriver's cleanup of unknown agents. Extra names are harmless but a missing name loses rows, so a custom kind
-// gets both names that its rows may have.
+// cacheTypesAndAgents returns the table types and caching agent names that the account's rows may have. Clouddriver's
+// cleanup deletes the rows of any caching agent that is not listed. An extra name is harmless, so both possible names
+// are listed for each custom kind.
 func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	all := slices.Concat(cats.DefaultTypes(), []cats.Type{cats.Applications, cats.Clusters}, a.Types)
 	for _, kind := range a.Declared.GetKinds() {
@@ -40,12 +40,13 @@ func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	for _, r := range a.Declared.GetCustomResources() {
 		all = append(all, cats.ParseType(r.GetKubernetesKind()))
 	}
-	// The first custom kind may be cached at any time.
+	// Always list the caching agent for undeclared custom kinds, because the account may start caching such a kind at
+	// any time.
 	agents = append(agents, cats.AgentName(a.Declared.GetName(), "Any.example.com", false))
 	add := func(t cats.Type, custom bool) {
 		agents = append(agents, cats.AgentName(a.Declared.GetName(), t, custom))
-		// For links, the cleanup compares the part after the type. That part differs from the agent name if the
-		// combination was too long.
+		// For links, Clouddriver's cleanup compares the AGENT part of the rel_agent value "TYPE:AGENT". List that part
+		// too, because it differs from the agent name if the value had to be shortened.
 		if _, agent, found := strings.Cut(cats.RelAgentName(a.Declared.GetName(), t, custom), ":"); found {
 			agents = append(agents, agent)
 		}
@@ -66,9 +67,11 @@ func sortedUnique(names []string) []string {
 }
 
 // accountDefinition returns the account as a KubernetesAccountProperties.ManagedAccount. Fields that the agent left
-// empty are omitted, so that Clouddriver's defaults apply. Five fields are always set. They route every command to the
-// plugin's executor (kubectlExecutable) without a kubeconfig or context (serviceAccount), and keep Clouddriver from
-// polling the cluster (cacheThreads, checkPermissionsOnStartup, and metrics, which costs a "top" command on first use).
+// empty are omitted, so that Clouddriver's defaults apply. These fields are always set:
+//   - kubectlExecutable routes every command to the plugin's executor.
+//   - serviceAccount makes commands run without a kubeconfig or context.
+//   - cacheThreads and checkPermissionsOnStartup keep Clouddriver from polling the cluster.
+//   - metrics is false unless the agent enables it, because it costs a "kubectl top" command on first use.
 func accountDefinition(a call.Account) map[string]any {
 	d := a.Declared
 	m := map[string]any{
@@ -124,8 +127,8 @@ func accountDefinition(a call.Account) map[string]any {
 }
 
 // mergeCustomResources combines the declared custom resources with those discovered in the cluster. A declaration takes
-// precedence. Clouddriver does not poll these accounts, so without the discovered kinds it would not recognize them and
-// would delete "none/NAME".
+// precedence. The discovered kinds are needed because Clouddriver does not poll these accounts. For a kind that it does
+// not know, Clouddriver would try to delete "none/NAME".
 func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 	// Keys are lowercase, because Clouddriver compares kinds case-insensitively and rejects an account with duplicates.
 	byKind := map[string]map[string]any{}
@@ -157,8 +160,9 @@ func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 	return list
 }
 
-// qualifyKind adds the API group to a kind that was declared without a group, as Clouddriver required before 1.13, if
-// the cluster has exactly one matching definition. Kinds that are built into Clouddriver need no group.
+// qualifyKind adds the API group to a kind that was declared without one, which is the form that Clouddriver required
+// before 1.13. It returns kind unchanged unless exactly one discovered custom resource matches. Kinds that are built
+// into Clouddriver need no API group.
 func qualifyKind(kind string, discovered []*linkv1.CustomResource) string {
 	if strings.Contains(kind, ".") || cats.ParseType(kind).Native() {
 		return kind

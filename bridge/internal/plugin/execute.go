@@ -22,14 +22,14 @@ import (
 const (
 	// maxFrameBytes is the protocol's limit for one frame of output.
 	maxFrameBytes = 64 << 10
-	// defaultTimeout is Clouddriver's default for jobs.local.timeout-minutes.
+	// defaultOperationTimeout is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultOperationTimeout = 10 * time.Minute
 	maxOperationTimeout     = limits.OperationTimeout
 	// accountLoadTimeout is how long a command waits for a newly started bridge to load its account.
 	accountLoadTimeout = 5 * time.Second
 )
 
-// Execute implements the service.
+// Execute runs one kubectl command for the plugin, and streams its output and exit status.
 func (s *Server) Execute(ctx context.Context, request *connect.Request[clouddriverv1.ExecuteRequest],
 	stream *connect.ServerStream[clouddriverv1.ExecuteResponse]) error {
 	select {
@@ -57,9 +57,10 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	timeout, loadTimeout := operationTimeout(m, mutation), accountLoadTimeout
 	switch {
 	case isNamespaceList(op):
-		loadTimeout = 0 // At startup, Clouddriver lists namespaces one account at a time.
+		loadTimeout = 0 // Do not wait: at startup, Clouddriver lists the namespaces of one account after another.
 	case m.GetResume() != "":
-		loadTimeout = timeout // The bridge may have just restarted after interrupting this command.
+		// Wait for the full timeout: the command is resumed, so the bridge may have just restarted.
+		loadTimeout = timeout
 	}
 	account, found, complete := s.waitForAccount(ctx, m.GetAccount(), min(timeout, loadTimeout))
 	if !found {
@@ -93,7 +94,7 @@ func (s *Server) waitForAccount(
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for {
-		// Read both before the lookup, so that no change is missed.
+		// Get the change channel and the loading state before the lookup, so that no change is missed.
 		changed := s.opts.Accounts.Changed()
 		complete = s.opts.Accounts.IsComplete()
 		account, found = s.opts.Accounts.Find(ctx, name)
@@ -110,8 +111,8 @@ func (s *Server) waitForAccount(
 	}
 }
 
-// runWithRecover calls the Runner and converts a panic to an unknown outcome, because an RPC error would imply that
-// nothing started.
+// runWithRecover calls the Runner. It reports a panic as an operation with an unknown outcome, because an RPC error
+// would wrongly indicate that nothing started.
 func (s *Server) runWithRecover(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	out *frameWriter) (outcome *linkv1.Outcome, err error) {
 	defer func() {
@@ -125,8 +126,9 @@ func (s *Server) runWithRecover(ctx context.Context, account string, op *linkv1.
 	return s.opts.Runner.Run(ctx, account, op, mutation, out)
 }
 
-// operationTimeout returns how long the operation may take. kubectl's --request-timeout applies to each request, so it
-// limits a whole read. A mutation may need several requests and must not be interrupted between them.
+// operationTimeout returns how long the operation may take. kubectl's --request-timeout flag shortens the timeout only
+// for reads. The flag applies to a single request, whereas a mutation may need several requests and must not be
+// interrupted between them.
 func operationTimeout(m *clouddriverv1.ExecuteRequest, mutation bool) time.Duration {
 	timeout := maxOperationTimeout
 	if ms := m.GetTimeoutMs(); ms < uint64(maxOperationTimeout.Milliseconds()) {
@@ -145,7 +147,7 @@ type commandResult struct {
 	isMutation bool
 	outcome    *linkv1.Outcome
 	err        error
-	// scope is set for a planning read.
+	// readScope is set only for a read that Clouddriver makes while the plugin plans a rollout.
 	readScope call.ReadScope
 }
 
@@ -153,7 +155,8 @@ type commandResult struct {
 func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, started time.Time,
 	r commandResult) error {
 	stdout, stderr, code := kubectl.Render(r.op, r.outcome, r.err)
-	// A resumed command has already started, so it is never reported as killed.
+	// Killed tells Clouddriver that the command can be retried. It is never set for a resumed command, which has
+	// already started.
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !isNamespaceList(r.op) && m.GetResume() == "" &&
 		kubectl.IsRetryable(r.isMutation, r.outcome, isNotStarted(r.err))}
 	exit.Shared, exit.NeedsMember = r.readScope == call.SharedRead, r.readScope == call.NeedsMember
@@ -204,20 +207,23 @@ func (o *timeoutError) Error() string {
 
 func (o *timeoutError) Unwrap() error { return o.err }
 
-// NotStarted is always true for reads, which are safe to retry whether or not they started.
+// NotStarted reports whether the command can be treated as not started. That is always true for a read, which is safe
+// to retry.
 func (o *timeoutError) NotStarted() bool { return !o.isMutation || isNotStarted(o.err) }
 
-// isNamespaceList reports whether op is the namespace list that Clouddriver requests for each account at load time and
-// in its health check. Clouddriver repeats this request after 30s anyway, so it is not marked as retryable: backing off
-// for one account after another would delay Clouddriver's startup.
+// isNamespaceList reports whether op lists all namespaces. Clouddriver sends this request for each account at load time
+// and in its health check.
+//
+// A failure of this request is never marked as retryable. Clouddriver repeats the request after 30s anyway, and a
+// backoff for each account would delay its startup.
 func isNamespaceList(op *linkv1.Operation) bool {
 	l := op.GetList()
 	return l != nil && len(l.GetKinds()) == 1 && l.GetLabelSelector() == "" && l.GetFieldSelector() == "" &&
 		(l.GetKinds()[0] == "namespace" || l.GetKinds()[0] == "namespaces" || l.GetKinds()[0] == "ns")
 }
 
-// serveNamespaces responds with the namespaces that an agent last reported, regardless of their age. If none were ever
-// reported, it fails immediately, because Clouddriver would take an empty list to mean that the account has no
+// serveNamespaces responds with the namespaces that an agent last reported, however old they are. If no agent has ever
+// reported any, it fails immediately, because Clouddriver would interpret an empty list as an account without
 // namespaces.
 func serveNamespaces(a call.Account, op *linkv1.Operation, out *frameWriter) commandResult {
 	r := commandResult{op: op, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
@@ -287,7 +293,7 @@ func (f *frameWriter) startKeepAlive() (stop func()) {
 	return func() { close(done); <-stopped }
 }
 
-// sendFrame sends one frame. After the first failure, it only returns that error.
+// sendFrame sends one frame. After a send has failed, it sends nothing and returns that first error.
 func (f *frameWriter) sendFrame(frame *clouddriverv1.ExecuteResponse) error {
 	f.sendMu.Lock()
 	defer f.sendMu.Unlock()

@@ -15,9 +15,9 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
-// guard rejects every request that is not from the plugin. A browser or another program on the host lacks the secret or
-// the certificate. A client that was tricked into a request, by a web page or by DNS rebinding, fails the host, method
-// or content type check.
+// requirePluginCaller is middleware that rejects every request that is not from the plugin. Authentication rejects
+// browsers and other programs on the host, which lack the secret or the certificate. The checks of host, method and
+// content type reject requests that a web page or DNS rebinding has tricked a client into sending.
 func (s *Server) requirePluginCaller(next http.Handler) http.Handler {
 	writer := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

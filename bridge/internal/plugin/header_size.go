@@ -15,10 +15,12 @@ const (
 	accountsBytesHeader  = "Fairlead-Accounts-Bytes"
 )
 
-// headerReportTTL spans three status calls, which follow each message of the account stream.
+// headerUsageTTL is how long a HeaderUsage stays valid. It covers three GetStatus calls, which the plugin makes after
+// each message of the WatchAccounts stream.
 const headerUsageTTL = 3*keepAliveInterval + 2*time.Second
 
-// HeaderReport is what a Clouddriver reports about the X-SPINNAKER-ACCOUNTS header.
+// HeaderUsage describes the size of the X-SPINNAKER-ACCOUNTS header in one Clouddriver, and the limit that applies to
+// it.
 type HeaderUsage struct {
 	// LimitBytes is the maximum size of all headers of a request to Clouddriver.
 	LimitBytes int
@@ -26,14 +28,16 @@ type HeaderUsage struct {
 	Accounts, Bytes int
 }
 
-// headerReports keeps the current report with the lowest limit, because several Clouddrivers can share a bridge.
+// headerUsageTracker keeps the unexpired HeaderUsage that has the lowest limit, because several Clouddrivers can share
+// a bridge.
 type headerUsageTracker struct {
 	mu        sync.Mutex
 	usage     HeaderUsage
 	expiresAt time.Time
 }
 
-// record ignores a request without a complete report.
+// record reads a HeaderUsage from the headers of a request. It ignores the request if one of the headers is missing or
+// invalid.
 func (r *headerUsageTracker) record(header http.Header, now time.Time) {
 	var report HeaderUsage
 	for name, field := range map[string]*int{
@@ -62,7 +66,8 @@ func (r *headerUsageTracker) current(now time.Time) (HeaderUsage, bool) {
 	return r.usage, true
 }
 
-// HeaderReport returns the report of the connected Clouddriver with the lowest limit, and whether there is one.
+// HeaderUsage returns the usage of the connected Clouddriver that has the lowest limit. It returns false if no
+// Clouddriver has sent its usage recently.
 func (s *Server) HeaderUsage() (HeaderUsage, bool) { return s.headerUsage.current(time.Now()) }
 
 // AccountNames returns the names of the accounts and groups that the bridge provides to Clouddriver.

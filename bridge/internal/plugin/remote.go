@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// recheckInterval is how often the identity of a caller is revalidated.
+	// identityCheckInterval is how often the identity of a caller is revalidated.
 	identityCheckInterval = time.Second
-	// expiryWarningPeriod is how long before a certificate expires the warning starts.
+	// expiryWarningPeriod is how long before a certificate's expiry the bridge starts to warn.
 	expiryWarningPeriod = 30 * 24 * time.Hour
 	// expiryRecordTTL is how long a certificate is tracked after it was last presented.
 	expiryRecordTTL = 10 * time.Minute
@@ -24,9 +24,9 @@ type certificateExpiry struct {
 	expiresAt, lastSeen time.Time
 }
 
-// withIdentityCheck returns a context that is canceled when the caller's identity becomes invalid. An expired
-// certificate cancels only the account stream, never an operation, so that the plugin reconnects with its current
-// certificate.
+// withIdentityCheck returns a context that is canceled when the caller's identity becomes invalid. The expiry of a
+// certificate is an exception: it never cancels an operation. It cancels only the WatchAccounts stream, so that the
+// plugin reconnects with its current certificate.
 func withIdentityCheck(ctx context.Context, caller identity.Identity, isAccountStream bool) (context.Context, func()) {
 	if caller.Done == nil && caller.Recheck == nil && (!isAccountStream || caller.Until.IsZero()) {
 		return ctx, func() {}

@@ -15,13 +15,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// The widths of the journal's columns.
+// These limits are the widths of the database columns that store rollout IDs and task IDs.
 const (
 	maxRolloutIDLength = 32
 	maxTaskIDLength    = 64
 )
 
-// Groups runs whole Clouddriver operations on groups.
+// GroupRunner runs Clouddriver operations on groups of accounts.
 type GroupRunner interface {
 	// Rollout sends progress frames and then a plan request or a result. An error means that the plugin should call
 	// again. send is safe for concurrent use.
@@ -33,7 +33,7 @@ type GroupRunner interface {
 	ReportTaskPolls(ctx context.Context, tasks []string) error
 }
 
-// Rollout implements the service.
+// Rollout runs an operation on a group of accounts, and streams its progress to the plugin.
 func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriverv1.RolloutRequest],
 	stream *connect.ServerStream[clouddriverv1.RolloutResponse]) error {
 	m := request.Msg
@@ -52,7 +52,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	send := func(frame *clouddriverv1.RolloutResponse) {
 		sendMu.Lock()
 		defer sendMu.Unlock()
-		_ = stream.Send(frame) // If the plugin is gone, ctx ends.
+		_ = stream.Send(frame) // Ignore the error: if the plugin has disconnected, ctx is canceled.
 	}
 	send(&clouddriverv1.RolloutResponse{})
 	ctx, cancel := context.WithCancel(call.WithCaller(ctx, call.Caller{User: m.GetUser(), Execution: m.GetExecution()}))
@@ -66,7 +66,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 			select {
 			case <-ticker.C:
 				send(&clouddriverv1.RolloutResponse{})
-			case <-s.stopping: // A rollout can take hours, so it moves to the next bridge instead of being drained.
+			case <-s.stopping: // Do not wait at shutdown. A rollout can take hours, and another bridge continues it.
 				cancel()
 				return
 			case <-ctx.Done():
@@ -80,7 +80,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	return nil
 }
 
-// planningRead handles an Execute request that has a Planning.
+// planningRead handles a command that Clouddriver runs while the plugin plans a rollout. It rejects mutations.
 func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
 	output io.Writer) commandResult {
 	if mutation {
@@ -90,7 +90,7 @@ func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteReque
 	return commandResult{op: op, outcome: outcome, err: err, readScope: scope}
 }
 
-// ReportTaskPolls implements the service.
+// ReportTaskPolls records that Orca has polled the given Clouddriver tasks.
 func (s *Server) ReportTaskPolls(ctx context.Context, request *connect.Request[clouddriverv1.ReportTaskPollsRequest],
 ) (*connect.Response[clouddriverv1.ReportTaskPollsResponse], error) {
 	for _, task := range request.Msg.GetTasks() {

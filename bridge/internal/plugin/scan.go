@@ -16,18 +16,21 @@ import (
 
 // AccountScanner takes over accounts that are defined in Clouddriver. It is implemented by scan.Scanner.
 type AccountScanner interface {
-	// This method returns which accounts the plugin must capture. The boolean is false until that is known.
+	// Capture returns the settings that select which of Clouddriver's own accounts agents serve. known is false until
+	// the dynamic accounts are loaded.
 	Capture() (c scan.Capture, known bool)
-	// This method registers a connected plugin until done is called.
+	// TrackPlugin registers a connected plugin until done is called.
 	TrackPlugin() (done func())
-	// This method returns a channel that is closed when the capture settings change and must be sent immediately.
+	// CaptureChanged returns a channel that is closed when new capture settings must be sent to the plugin.
 	CaptureChanged() <-chan struct{}
 	HandleChange(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
-	// This method processes a report and returns the files that are missing from it, by account.
+	// The plugin's account definitions and credentials are passed to this method. It returns the paths of the files
+	// that the plugin must still send, by account.
 	Report(report scan.Report) (missing map[string][]string)
 }
 
-// NoticeAccount implements the service.
+// NoticeAccount handles the plugin's notification that an account in Clouddriver's storage was created, changed or
+// deleted.
 func (s *Server) NoticeAccount(ctx context.Context,
 	r *connect.Request[clouddriverv1.NoticeAccountRequest]) (*connect.Response[clouddriverv1.NoticeAccountResponse],
 	error) {
@@ -38,7 +41,8 @@ func (s *Server) NoticeAccount(ctx context.Context,
 	return connect.NewResponse(&clouddriverv1.NoticeAccountResponse{Taken: taken, Reason: reason}), nil
 }
 
-// ReportAccounts implements the service. If two accounts have the same name, the first wins, as in Clouddriver.
+// ReportAccounts passes the definitions and credentials of Clouddriver's own accounts to the scanner. If two accounts
+// have the same name, the first wins, as in Clouddriver.
 func (s *Server) ReportAccounts(_ context.Context,
 	r *connect.Request[clouddriverv1.ReportAccountsRequest]) (*connect.Response[clouddriverv1.ReportAccountsResponse],
 	error) {

@@ -18,7 +18,8 @@ import (
 // minSecretLength is the minimum length of a secret. Generated secrets have 43 characters.
 const minSecretLength = 16
 
-// secretFileMode lets Clouddriver read the file as another user. Files on a pod's volumes belong to the pod's fsGroup.
+// secretFileMode makes the file readable by its group, so that Clouddriver can run as a different user. Files on a
+// pod's volumes belong to the pod's fsGroup.
 const secretFileMode fs.FileMode = 0o640
 
 // sharedSecret is the secret that callers must present. The file is read for each call, so that it can be replaced
@@ -39,8 +40,8 @@ func newSharedSecret(file string) (sharedSecret, error) {
 	return s, err
 }
 
-// createSecretFile writes a temporary file and links it into place, so that a reader never sees a partial secret and
-// only one of two concurrently starting bridges wins.
+// createSecretFile writes a random secret to a temporary file and hard-links it into place. A reader therefore never
+// sees a partial secret. If two bridges start concurrently, both use the secret that was linked first.
 func createSecretFile(file string) error {
 	random := make([]byte, 32)
 	_, _ = rand.Read(random) // crypto/rand.Read never fails.
@@ -59,7 +60,7 @@ func createSecretFile(file string) error {
 	return nil
 }
 
-// shareWithGroup adds group read permission to the file. Earlier releases created it with mode 0600.
+// makeGroupReadable adds group read permission to the file. Earlier releases created it with mode 0600.
 func (s sharedSecret) makeGroupReadable() error {
 	const groupRead = 0o040
 	info, err := os.Stat(s.file)

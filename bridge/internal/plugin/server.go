@@ -26,7 +26,8 @@ import (
 const (
 	// maxRequestBytes limits one request. etcd accepts 1.5 MiB for each resource; lists and base64 encoding need more.
 	maxRequestBytes = limits.RequestBytes
-	// maxOperations limits concurrent operations, and matches the router's limit (link.OperationsConfig.Open).
+	// maxConcurrentOperations limits concurrent operations, and matches the router's limit
+	// (link.OperationsConfig.Open).
 	maxConcurrentOperations = limits.Operations
 	// maxConnections allows one connection for each operation, plus the connections that the plugin keeps open.
 	maxConnections = limits.PluginConnections
@@ -57,7 +58,7 @@ type Options struct {
 	Groups   GroupRunner
 	// Scanner takes over accounts that are defined in Clouddriver.
 	Scanner AccountScanner
-	// Callers records the plugins that call the server. If it is nil, the server creates its own.
+	// Callers tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
 	Callers *CallTracker
 	Status  func() Status
 	Metrics prometheus.Registerer
@@ -132,7 +133,8 @@ func New(opts Options) (*Server, error) {
 		return nil, err
 	}
 	if err := s.secret.makeGroupReadable(); err != nil {
-		// The file may be on a read-only volume, and Clouddriver may run as its owner.
+		// Only warn: the file may be on a read-only volume, and Clouddriver can still read it if it runs as the file's
+		// owner.
 		opts.Log.Warn("cannot make plugin.secretFile readable by its group; Clouddriver must run as the file's owner",
 			"error", err)
 	}
@@ -192,7 +194,7 @@ func (s *Server) Handler() http.Handler {
 	return s.requirePluginCaller(s.callTracker.track(mux))
 }
 
-// GetStatus implements the service.
+// GetStatus returns the bridge's status for Clouddriver's health endpoint. It also records the request's HeaderUsage.
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headerUsage.record(request.Header(), time.Now())

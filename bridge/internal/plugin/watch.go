@@ -18,8 +18,8 @@ import (
 
 var errShuttingDown = errors.New("the bridge is shutting down")
 
-// WatchAccounts implements the service. It sends the full list immediately and after each change, and a message at
-// least every keepAliveInterval.
+// WatchAccounts streams the account list to the plugin. It sends the full list immediately and after each change. It
+// sends a message at least every keepAliveInterval.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.TrackPlugin()()
@@ -29,7 +29,8 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		// Get the channels before reading the list, so that no change is missed.
 		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.CaptureChanged()
 		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
-		// With a thousand clusters the list takes megabytes, so do not build it only to find that it is unchanged.
+		// Build the list only if it may have changed or the plugin requires it. With a thousand clusters, the list
+		// takes megabytes.
 		if capture := s.captureSettings(); !accountsUnchanged || !request.Msg.GetUnchanged() ||
 			!proto.Equal(capture, sentCapture) {
 			all, err := s.buildAccountList()
@@ -59,8 +60,9 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 	}
 }
 
-// HoldNewAccounts implements the service. It sends the full list from the database once, including removed accounts
-// that still have rows, and blocks new accounts until the caller disconnects.
+// HoldNewAccounts blocks the first attach of new accounts until the caller disconnects, so that Clouddriver's cache
+// cleanup cannot delete their rows. It sends the full account list from the database once, including removed accounts
+// that still have rows.
 func (s *Server) HoldNewAccounts(ctx context.Context, _ *connect.Request[clouddriverv1.HoldNewAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.HoldNewAccountsResponse]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -121,7 +123,8 @@ func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error
 	return list, err
 }
 
-// captureSettings returns which accounts the plugin must capture, or nil if that is not known yet.
+// captureSettings returns the settings that select which of Clouddriver's own accounts agents serve. It returns nil if
+// the settings are not known yet.
 func (s *Server) captureSettings() *clouddriverv1.Capture {
 	c, ok := s.opts.Scanner.Capture()
 	if !ok {

@@ -12,7 +12,8 @@ import (
 // same row and each ignores the fields that it does not recognize.
 type Account struct {
 	Name string
-	// Declaration and Facts are fairlead.link.v1.Account and fairlead.link.v1.Facts as JSON.
+	// Declaration is the agent's declaration of the account (fairlead.link.v1.Account). Facts is the cluster
+	// information that the agent reported (fairlead.link.v1.Facts).
 	Declaration string
 	Facts       string
 	Agent       string
@@ -26,7 +27,7 @@ type Account struct {
 // FoldName normalizes an account name for case-insensitive comparison.
 func FoldName(name string) string { return strings.ToLower(name) }
 
-// AccountRevisions returns the revision of every account. Those that are being removed have revision 0.
+// AccountRevisions returns the revision of every account. An account that is being removed has revision 0.
 func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error) {
 	rows, err := s.db.QueryContext(ctx, accountRevisionsStmt.render("fairlead_account", "", 0))
 	if err != nil {
@@ -93,13 +94,15 @@ func collectAccounts(list []Account, rows *sql.Rows) ([]Account, error) {
 	return list, rows.Err()
 }
 
-// nextRevision is the SQL expression for an account's next revision. Revisions never decrease, even if an account is
-// deleted and created again.
+// nextRevisionExpression is the SQL expression for an account's next revision. Revisions never decrease, even if an
+// account is deleted and created again.
 const nextRevisionExpression = "GREATEST(revision + 1, " + nowExpression + ")"
 
-// AdmissionFunc decides whether a dynamic account may be stored in the account list. state is the state of its row in
-// fairlead_dynamic, or "" if there is no row, and listed is true if the account is already in the list. It returns the
-// reason for a rejection, or "" to admit the account.
+// AdmissionFunc decides whether a dynamic account may be stored in fairlead_account. It returns the reason for a
+// rejection, or "" to admit the account.
+//
+// state is the account's state in fairlead_dynamic, or "" if it has no row there. listed is true if the account is
+// already in fairlead_account.
 type AdmissionFunc func(state string, listed bool) (reason string)
 
 // AdmissionError reports that an AdmissionFunc rejected an account.
@@ -107,8 +110,9 @@ type AdmissionError struct{ Reason string }
 
 func (r AdmissionError) Error() string { return r.Reason }
 
-// checkAdmission calls admission; a nil admission admits every account. The state stays locked until the transaction
-// ends, so that a concurrent removal cannot miss the account.
+// checkAdmission returns an AdmissionError if admission rejects the account. A nil admission admits every account. The
+// account's row in fairlead_dynamic stays locked until the transaction ends, so that a concurrent removal cannot miss
+// the account.
 func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission AdmissionFunc) error {
 	if admission == nil {
 		return nil
@@ -193,7 +197,8 @@ func (s *Store) conflictingName(ctx context.Context, name string) string {
 	return existing
 }
 
-// PutFacts stores what an agent reports about an account's cluster. It does not recreate a removed account.
+// PutClusterInfo stores the information that an agent reports about an account's cluster. It does not recreate a
+// removed account.
 func (s *Store) PutClusterInfo(ctx context.Context, name, facts string) (revision uint64, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account SET facts = ?, revision = `+nextRevisionExpression+

@@ -27,8 +27,9 @@ type Agent struct {
 	// Description is the agent's self-description (fairlead.link.v1.Agent as JSON). It is empty if the agent's bridge
 	// does not store it.
 	Description string
-	// Listed is true if fairlead_agent has the session. A 0.1.0 bridge may write the session's accounts slightly
-	// earlier. Until Listed is true, only Session, Bridge, Agent, Instance, Version, Capability and Since are set.
+	// Listed is true if the session has a row in fairlead_agent. A 0.1.0 bridge may write the session's accounts
+	// slightly before that row. Until Listed is true, only Session, Bridge, Agent, Instance, Version, Capability and
+	// Since are set.
 	Listed bool
 	// Accounts are the accounts that the session serves.
 	Accounts []string
@@ -131,8 +132,8 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 	return list, nil
 }
 
-// PutAgents records connected agents and adds their accounts; previously stored accounts are kept. It always sets the
-// column dynamic, because 0.1.0 bridges assign dynamic accounts only to agents that have it set.
+// PutAgents records connected agents and adds their accounts. It keeps previously stored accounts. It always sets the
+// column "dynamic" to true, because 0.1.0 bridges assign dynamic accounts only to agents with that flag.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 	var served [][]any
 	for part := range slices.Chunk(agents, maxStatementRows) {

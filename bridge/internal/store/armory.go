@@ -97,7 +97,7 @@ func (s *Store) ArmoryAccounts(ctx context.Context) ([]ArmoryAccount, error) {
 	return list, s.addArmoryAgents(ctx, list)
 }
 
-// isTrue parses a boolean stored as a bit, number or text.
+// parseSQLBool parses a boolean stored as a bit, number or text.
 func parseSQLBool(value []byte) bool {
 	switch text := strings.ToLower(strings.TrimSpace(string(value))); text {
 	case "", "0", "\x00", "false", "no", "n", "f":
@@ -106,7 +106,7 @@ func parseSQLBool(value []byte) bool {
 	return true
 }
 
-// ArmoryNames lists the names of the Armory Scale Agent's accounts.
+// ArmoryAccountNames lists the names of the Armory Scale Agent's accounts.
 func (s *Store) ArmoryAccountNames(ctx context.Context) ([]string, error) {
 	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT name FROM kubesvc_accounts WHERE name IS NOT NULL`))
 	if IsNoTable(err) || isNoColumn(err) {
@@ -118,8 +118,8 @@ func (s *Store) ArmoryAccountNames(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// ServedByArmory returns the subset of accounts that the Armory Scale Agent serves: its plugin is running, and the
-// account is in use.
+// ServedByArmory returns the subset of accounts that are active in the Armory Scale Agent. The result is empty unless
+// the Armory Scale Agent's plugin is running.
 func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[string]bool, error) {
 	served := map[string]bool{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -144,8 +144,8 @@ func (s *Store) ServedByArmory(ctx context.Context, accounts []string) (map[stri
 	return served, nil
 }
 
-// inUseByArmory returns the subset of accounts that are active in the Armory Scale Agent. Earlier versions have no
-// status column, so all their accounts count as active.
+// filterActiveInArmory returns the subset of accounts that are active in the Armory Scale Agent. Earlier versions have
+// no status column, so all their accounts count as active.
 func (s *Store) filterActiveInArmory(ctx context.Context, accounts []string) ([]string, error) {
 	query := `SELECT name FROM kubesvc_accounts WHERE name IN (` + strings.Repeat(",?", len(accounts))[1:] + `)`
 	names, err := collectStrings(s.db.QueryContext(ctx, query+
@@ -162,7 +162,7 @@ func (s *Store) filterActiveInArmory(ctx context.Context, accounts []string) ([]
 	return names, nil
 }
 
-// addArmoryAgents reads which agents the accounts were assigned to.
+// addArmoryAgents sets the Agents field of each account in list from kubesvc_assignments.
 func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error {
 	agents := map[string][]string{}
 	err := s.eachRow(ctx,
@@ -175,7 +175,8 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 			}
 			return err
 		})
-	if err != nil && !IsNoTable(err) && !isNoColumn(err) { // assignments are only informational
+	// Assignments are only informational, so tolerate a different schema.
+	if err != nil && !IsNoTable(err) && !isNoColumn(err) {
 		return fmt.Errorf("cannot read Armory Scale Agent assignments (kubesvc_assignments): %w", err)
 	}
 	for i := range list {
@@ -190,8 +191,8 @@ func (s *Store) ActiveArmoryTables(ctx context.Context) ([]string, error) {
 	return s.activeArmoryTables(ctx)
 }
 
-// CachedAccounts returns the sorted names of the accounts that have rows in Clouddriver's cache, regardless of the
-// writer.
+// CachedAccounts returns the sorted names of the accounts that have rows in a cache table, whether Fairlead or
+// Clouddriver wrote them.
 func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, error) {
 	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE '%/Kubernetes%'`))

@@ -9,7 +9,7 @@ import (
 // AuditEntry is a row of fairlead_audit. The field names are JSON keys in support bundles.
 type AuditEntry struct {
 	ID uint64
-	// At is in Unix milliseconds, by the database's clock.
+	// At is when the entry was added, in Unix milliseconds by the database's clock.
 	At                                                           int64
 	Actor, Role, Remote, Bridge, Action, Target, Detail, Outcome string
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// BridgeHeartbeatTimeout is how long after its last heartbeat a bridge and its sessions count as dead. It is the only
-// such threshold: statements use aliveCondition, and Go code calls Bridge.IsAlive.
+// BridgeHeartbeatTimeout is how long after its last heartbeat a bridge and its sessions count as dead. SQL statements
+// apply it through bridgeAliveCondition, and Go code through Bridge.IsAlive. No other liveness threshold exists.
 const BridgeHeartbeatTimeout = 30 * time.Second
 
-// aliveCondition is the SQL condition for a live bridge, where b is the alias of fairlead_bridge. Its argument is
-// heartbeatTimeoutMillis().
+// bridgeAliveCondition is the SQL condition that a bridge's heartbeat has not timed out. The query must alias
+// fairlead_bridge as b, and pass heartbeatTimeoutMillis() as the argument.
 const bridgeAliveCondition = `CAST(` + nowExpression + ` AS SIGNED) - b.heartbeat < ?`
 
 func heartbeatTimeoutMillis() int64 { return BridgeHeartbeatTimeout.Milliseconds() }
@@ -52,7 +52,7 @@ func (s *Store) Heartbeat(ctx context.Context, b Bridge) error {
 	return err
 }
 
-// UnregisterBridge deletes a bridge with its sessions and agents. If the bridge is still alive, it writes them again.
+// UnregisterBridge deletes a bridge with its sessions and agents. A bridge that is still running recreates these rows.
 func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
@@ -87,8 +87,9 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 	return list, rows.Err()
 }
 
-// endSessions deletes the sessions that match a condition on alias s. It sets each account's last-seen time to the last
-// heartbeat of its bridge, which is recent unless that bridge is dead.
+// endSessions deletes the rows of fairlead_session that match condition, which refers to that table as s. It sets the
+// last-seen time of each affected account to the last heartbeat of the session's bridge. That heartbeat is recent
+// unless the bridge is dead.
 func endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
 	if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
  SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `+condition, args...); err != nil {

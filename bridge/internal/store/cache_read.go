@@ -22,7 +22,8 @@ func (s *Store) RowDigests(ctx context.Context, table string, agents []string) (
 	return s.queryDigests(ctx, rowDigestsStmt, table, agents)
 }
 
-// LinkDigests is RowDigests for a table of links; rel agents are "TYPE:AGENT".
+// LinkDigests is like RowDigests, but for a link table. relAgents are values of the rel_agent column, in the form
+// "TYPE:AGENT".
 func (s *Store) LinkDigests(ctx context.Context, table string, relAgents []string) (map[string]Digest, error) {
 	return s.queryDigests(ctx, linkDigestsStmt, table, relAgents)
 }
@@ -81,7 +82,8 @@ func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]RowEntry
 	return list, rows.Err()
 }
 
-// LinkEntries lists the links of a rel agent in a table, in no particular order. It does not set RelAgent.
+// LinkEntries lists the links in a table whose rel_agent column equals relAgent, in no particular order. It does not
+// set RelAgent.
 func (s *Store) LinkEntries(ctx context.Context, table, relAgent string) ([]Link, error) {
 	rows, err := s.db.QueryContext(ctx, linkEntriesStmt.render(table, "", 0), relAgent, relAgent)
 	if IsNoTable(err) {
@@ -156,7 +158,8 @@ func (s *Store) SampleRowID(ctx context.Context, table string) (id string, err e
 	return id, err
 }
 
-// CachingAgents lists the caching agents that have rows in a table, or the rel agents if links is true.
+// CachingAgents lists the caching agents that have rows in a table. If links is true, it lists the distinct values of a
+// link table's rel_agent column instead.
 func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]string, error) {
 	st := listAgentsStmt
 	if links {
@@ -273,15 +276,15 @@ func (s *Store) LinkTypes(ctx context.Context, table string) ([]string, error) {
 	return list, nil
 }
 
-// Probe identifies a table, or one link type within a table, that ProbeAccount searches for an account's data.
+// TableProbe identifies a table, or one link type within a table, that ProbeAccount searches for an account's data.
 type TableProbe struct {
 	Table string
 	// RelType is the target type of the links. It is empty for a row table.
 	RelType string
 }
 
-// ProbeAccount returns the ID of one of the account's rows or links for each probe that has a match. The tables must
-// exist.
+// ProbeAccount finds the tables that contain data of an account. For each probe with a match, it returns the ID of one
+// matching row or link. The tables must exist.
 func (s *Store) ProbeAccount(ctx context.Context, account string, probes []TableProbe) (map[TableProbe]string, error) {
 	found := map[TableProbe]string{}
 	if len(probes) == 0 {

@@ -12,7 +12,7 @@ import (
 type Row struct {
 	ID    string
 	Agent string
-	// Lower-case hex of the body's SHA-256.
+	// Hash is the SHA-256 of Body, in lowercase hex.
 	Hash string
 	Body string
 }
@@ -35,9 +35,9 @@ type TableChange struct {
 	Put         []Row
 	Delete      []Row // only ID and Agent are used
 	PutLinks    []Link
-	DeleteLinks []string // UUIDs
-	// MayCollide is true if distinct IDs of this type may be equal under the collation. Rows that cannot be stored for
-	// that reason are then reported in CacheResult.Collided.
+	DeleteLinks []string // the UUIDs of the links to delete
+	// MayCollide is true if MySQL's collation may treat distinct IDs of this type as equal. Rows that cannot be stored
+	// for that reason are reported in CacheResult.Collided.
 	MayCollide bool
 	// Shared is true if Clouddriver's built-in provider deletes rows of this type regardless of who wrote them.
 	Shared bool
@@ -51,8 +51,8 @@ type CacheResult struct {
 	Collided []Row
 	// Deleted is the number of deleted rows and links.
 	Deleted int
-	// SkippedRows and SkippedLinks count the rows and links that were already stored unchanged. They are lower bounds:
-	// the server counts an updated row twice, so each update hides one skipped row of the same statement.
+	// SkippedRows and SkippedLinks count the rows and links that were already stored unchanged. They are lower bounds,
+	// because they are derived from the number of affected rows, in which the server counts an updated row twice.
 	SkippedRows, SkippedLinks int
 }
 
@@ -63,12 +63,12 @@ const (
 	rowOverheadBytes  = 256 // approximate size of a row without its body
 )
 
-// WriteCache writes to Clouddriver's tables in one transaction. It locks the fences, which must be sorted by account,
-// until the commit. It calls changes with the accounts that are fenced out, and applies the returned changes for the
-// other accounts.
+// WriteCache writes to Clouddriver's tables in one transaction. It first locks the fences, which must be sorted by
+// account, and keeps them locked until the commit. It then calls changes with the set of accounts whose fence no longer
+// matches. changes must return the changes of the other accounts only.
 //
-// The tables must exist. If the error satisfies IsNoTable, EnsureTables recreates the missing table. The caller must
-// retry if the error satisfies IsConflict.
+// The tables must exist. If the error satisfies IsNoTable, call EnsureTables to recreate the missing table. The caller
+// must retry if the error satisfies IsConflict.
 func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 	changes func(fenced map[string]bool) []TableChange) (CacheResult, error) {
 	var result CacheResult
@@ -105,12 +105,12 @@ func applyTableChange(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst
 	return nil
 }
 
-// applyRows deletes and upserts rows in primary key order.
+// applyRowChanges deletes and upserts rows in primary key order.
 //
-// Clouddriver's eviction (SqlCache.evictAll) may wait for a row of a shared table. It scans the primary key and keeps
-// locks on all rows that it has passed, including deleted rows that are not yet purged. In a shared table, deletes and
-// upserts therefore form a single pass in the same order. Any other order would deadlock with the eviction, and
-// Clouddriver's statement would fail.
+// In a shared table, it interleaves deletes and upserts, so that all rows are locked in a single pass. Clouddriver's
+// eviction (SqlCache.evictAll) scans the same primary key and may wait for a row. While it waits, it keeps locks on all
+// rows that it has passed, including deleted rows that are not yet purged. Any other order would deadlock with the
+// eviction, and Clouddriver's statement would fail.
 func applyRowChanges(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheResult) error {
 	slices.SortFunc(t.Put, compareRows)
 	slices.SortFunc(t.Delete, compareRows)
@@ -145,9 +145,9 @@ func applyRowChanges(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst 
 	})
 }
 
-// nextRunLengths returns how many deletes precede the first upsert, and how many upserts then precede the next delete.
-// If two rows are equal under the collation, the delete comes first regardless of byte order. Otherwise the upsert
-// would match the old row.
+// nextBatchSizes returns how many rows to delete next and how many to upsert after that, so that both sorted lists are
+// applied in one primary key order. If a delete and an upsert have equal keys under the collation, the delete comes
+// first. Otherwise the upsert would match the old row.
 func nextBatchSizes(remove, put []Row) (deletes, puts int) {
 	for deletes < len(remove) && (len(put) == 0 || comparePrimaryKeys(remove[deletes], put[0]) <= 0) {
 		deletes++
@@ -158,12 +158,14 @@ func nextBatchSizes(remove, put []Row) (deletes, puts int) {
 	return deletes, puts
 }
 
-// lockCacheRows locks the given rows that exist, waiting for any transaction that is about to delete them.
+// lockCacheRows locks those of the given rows that exist. It waits for any transaction that is about to delete them.
 //
-// On MySQL, an upsert must not be the statement that waits. If the row that it waits for is purged in the meantime, its
-// lock becomes a gap lock, even at READ COMMITTED. Two upserts that waited for adjacent rows then block each other's
-// inserts. A locking read leaves no gap lock. On MariaDB the locking read would be harmful: evictions keep their locks
-// on deleted rows there, and would wait for rows that were locked in advance.
+// On MySQL, this locking read must precede an upsert, so that the upsert never waits. If an upsert waits for a row that
+// is then purged, its lock becomes a gap lock, even at READ COMMITTED. Two upserts that waited for adjacent rows then
+// block each other's inserts. A locking read leaves no gap lock.
+//
+// On MariaDB, the locking read would be harmful. Clouddriver's evictions keep their locks on deleted rows there, and
+// would wait for the rows that were locked in advance.
 func lockCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row) error {
 	for part := range slices.Chunk(rows, maxStatementRows) {
 		if _, err := collectStrings(tx.QueryContext(ctx, lockRowsStmt.render(table, "SELECT ?,?", len(part)),
@@ -203,7 +205,8 @@ func putCacheRows(ctx context.Context, tx *sql.Tx, table string, rows []Row, res
 	return nil
 }
 
-// missingRows returns the rows of an agent for which the table has no exact match of ID and agent.
+// findMissingRows returns those of a caching agent's rows that the table does not contain with exactly the same ID and
+// agent.
 func findMissingRows(ctx context.Context, tx *sql.Tx, table, agent string, rows []Row) ([]Row, error) {
 	args := make([]any, 0, len(rows)+2)
 	args = append(args, agent, agent)
@@ -296,7 +299,7 @@ func deleteCacheLinks(ctx context.Context, tx *sql.Tx, t *TableChange, result *C
 }
 
 // EnsureTables creates missing tables from Clouddriver's templates. Names that end in "_rel" are link tables. It
-// returns ErrNoTable until Clouddriver has finished its templates.
+// returns ErrNoTable until Clouddriver has finished migrating the templates.
 func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		template := rowTemplate
@@ -319,7 +322,7 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// HasTable reports whether any of the tables exists.
+// HasTable reports whether at least one of the named tables exists.
 func (s *Store) HasTable(ctx context.Context, names ...string) (bool, error) {
 	for _, name := range names {
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")

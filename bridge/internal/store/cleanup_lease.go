@@ -13,10 +13,11 @@ import (
 var ErrCleanupInProgress = errors.New(
 	"cannot attach a new account until Clouddriver finishes its cache cleanup")
 
-// BlockNewAccounts prevents all bridges from attaching an account for the first time, until ttl expires. holder
-// identifies one cleanup and has at most 190 characters. Any account that is being attached, or is attached later, has
-// already been declared. A caller that reads the accounts after this call therefore sees every account that may have
-// rows.
+// BlockNewAccounts takes a lease that prevents all bridges from attaching an account for the first time. The lease
+// expires after ttl. holder identifies one cleanup and has at most 190 characters.
+//
+// An account is always declared before it is attached. A caller that lists the accounts after this call therefore sees
+// every account that may have rows.
 func (s *Store) BlockNewAccounts(ctx context.Context, holder string, ttl time.Duration) error {
 	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_hold (bridge, held_until) VALUES (?, `+nowExpression+
 		` + ?) ON DUPLICATE KEY UPDATE held_until = VALUES(held_until)`,
@@ -36,9 +37,9 @@ func (s *Store) UnblockNewAccounts(ctx context.Context, holder string) error {
 	return nil
 }
 
-// checkNewAccountAllowed returns ErrCleanupInProgress for an account that has never been attached while new accounts
-// are blocked. It reads the latest committed state instead of the transaction's snapshot, so any lease that it misses
-// was taken later, and that cleanup sees the account.
+// checkNewAccountAllowed returns ErrCleanupInProgress if the account has never been attached and a lease from
+// BlockNewAccounts is active. It reads the latest committed leases instead of the transaction's snapshot. A cleanup
+// that takes its lease after this read already sees the account.
 func checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch uint64) error {
 	if epoch > 0 {
 		return nil

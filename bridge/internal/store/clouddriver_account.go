@@ -21,7 +21,7 @@ type ClouddriverAccount struct {
 // ClouddriverAccount returns a Kubernetes account from Clouddriver's account storage. found is false if the account or
 // the table does not exist.
 func (s *Store) ClouddriverAccount(ctx context.Context, name string) (a ClouddriverAccount, found bool, err error) {
-	// The collation of Clouddriver's table is case-insensitive.
+	// Also compare the ID as BINARY, because the collation of Clouddriver's table is case-insensitive.
 	err = s.db.QueryRowContext(ctx,
 		`SELECT id, body, last_modified_at FROM accounts WHERE id = ? AND BINARY id = ? AND type = 'kubernetes'`, name,
 		name).Scan(&a.Name, &a.Body, &a.ModifiedAt)
@@ -62,13 +62,14 @@ func (s *Store) PoolStats() map[string]any {
 }
 
 // ReplaceClouddriverAccount replaces the body of an account and adds a revision to its history, as a PUT to Clouddriver
-// would. It reports false if the account has changed since previous was read. It is Fairlead's only write to these
-// tables, and runs only at a user's request. If placeholder is not nil, it replaces kubeconfigContents in all earlier
-// revisions.
+// would. It reports false if the account has changed since previous was read. If placeholder is not nil, it replaces
+// kubeconfigContents in all earlier revisions.
+//
+// This is Fairlead's only write to Clouddriver's account storage, and it runs only at a user's request.
 func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous ClouddriverAccount, body []byte, actor string,
 	placeholder *string) (replaced bool, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		replaced = false // reset after an attempt that conflicted
+		replaced = false // Reset the result, because the transaction may be a retry.
 		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,
 			string(body), actor, previous.Name, previous.Name, previous.ModifiedAt)

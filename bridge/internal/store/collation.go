@@ -7,16 +7,19 @@ import (
 )
 
 // compareRows orders rows like the primary key of Clouddriver's tables: by ID and agent under utf8mb4_unicode_ci. A
-// test compares this with the server's order, and with later Unicode versions (MySQL 8's utf8mb4_0900_ai_ci), in which
-// only ` and ^ sort differently. Other collations, such as utf8mb4_general_ci, have a different order. Non-ASCII
-// characters that do not fold to ASCII sort last, which may also differ from the server. Where the orders differ, a
-// transaction may deadlock and is retried.
+// test compares this order with the server's.
+//
+// The server's order can differ in three cases. In later Unicode versions (MySQL 8's utf8mb4_0900_ai_ci), ` and ^ sort
+// differently. Other collations, such as utf8mb4_general_ci, have their own order. compareRows also sorts non-ASCII
+// characters last unless they fold to ASCII. Where the orders differ, a transaction may deadlock and is retried.
 func compareRows(a, b Row) int {
-	// Among IDs that the server considers equal, the first in byte order is stored.
+	// Break ties by byte order. If the server considers several IDs equal, the first in byte order is the one that is
+	// stored.
 	return cmp.Or(comparePrimaryKeys(a, b), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Agent, b.Agent))
 }
 
-// compareKeys is compareRows without the byte order tiebreak: rows with the same primary key compare equal.
+// comparePrimaryKeys is like compareRows, but does not break ties by byte order. It returns 0 for rows that the server
+// considers to have the same primary key.
 func comparePrimaryKeys(a, b Row) int {
 	return cmp.Or(compareCollated(a.ID, b.ID), compareCollated(a.Agent, b.Agent))
 }
@@ -24,7 +27,7 @@ func comparePrimaryKeys(a, b Row) int {
 // collationOrder lists the ASCII characters that precede the letters, in collation order.
 const collationOrder = " `^_-,;:!?.'\"()[]{}@*/\\&#%+<=>|~$0123456789"
 
-// weights maps each ASCII character to its sort weight. The collation ignores characters with weight 0.
+// asciiSortWeights maps each ASCII character to its sort weight. The collation ignores characters with weight 0.
 var asciiSortWeights = func() (w [128]uint8) {
 	for i := range len(collationOrder) {
 		w[collationOrder[i]] = uint8(i + 6)
@@ -39,7 +42,7 @@ var asciiSortWeights = func() (w [128]uint8) {
 	return w
 }()
 
-// compareCollated compares two strings under the collation.
+// compareCollated compares two strings as utf8mb4_unicode_ci does.
 func compareCollated(a, b string) int {
 	if !isASCII(a) || !isASCII(b) {
 		a, b = cats.Fold(a), cats.Fold(b)

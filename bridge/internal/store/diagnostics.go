@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// Diagnostics describes a database, as far as it can be inspected without changing existing data. The field names are
-// JSON keys in support bundles.
+// Diagnostics holds the results of Diagnose. The field names are JSON keys in support bundles.
 type Diagnostics struct {
 	// Server is the version that the server reports.
 	Server string
@@ -75,8 +74,8 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	return e, err
 }
 
-// isOn parses a server variable that is a boolean in most versions and an enum in some: since MariaDB 12.0, read_only
-// is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN.
+// isVariableEnabled reports whether a server variable is turned on. It accepts both booleans and enums, because since
+// MariaDB 12.0 read_only is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN.
 func isVariableEnabled(variable string) bool {
 	return variable != "0" && !strings.EqualFold(variable, "OFF")
 }
@@ -93,7 +92,7 @@ func isPrivilegeDenied(err error) bool {
 	return n == errDatabaseAccessDenied || n == errTableAccessDenied || n == errPrivilegeRequired
 }
 
-// privilegeCheck caches the result of the last check of the database user's privileges.
+// privilegeCache holds the result of the last check of the database user's privileges.
 type privilegeCache struct {
 	// lock is held during a check, and guards the other fields.
 	lock      chan struct{}
@@ -132,7 +131,8 @@ func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
 	return slices.Clone(missing), nil
 }
 
-// checkPrivileges runs each kind of statement that bridges use on a scratch table, and returns the missing privileges.
+// checkPrivileges returns the privileges that the database user lacks. It finds them by running every kind of statement
+// that bridges use against a scratch table.
 func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err error) {
 	table, dropped := "fairlead_doctor_"+strings.ToLower(rand.Text()[:8]), false
 	defer func() {
@@ -142,7 +142,8 @@ func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err erro
 		// Drop the table even if the caller has canceled or a connection broke.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), scratchTableDropTimeout)
 		defer cancel()
-		_, _ = s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+table) // dropScratchTables removes leftovers
+		// If this fails, dropScratchTables drops the table later.
+		_, _ = s.db.ExecContext(ctx, "DROP TABLE IF EXISTS "+table)
 	}()
 	for _, check := range []struct{ privilege, statement string }{
 		{"CREATE", "CREATE TABLE {t} (id int NOT NULL, v int NOT NULL, PRIMARY KEY (id))"},
@@ -158,14 +159,14 @@ func (s *Store) checkPrivileges(ctx context.Context) (missing []string, err erro
 		switch {
 		case isPrivilegeDenied(err):
 			if missing = append(missing, check.privilege); check.privilege == "CREATE" {
-				dropped = true // without a table, the other privileges cannot be checked
+				dropped = true // No table was created, so the other privileges cannot be checked.
 				return missing, nil
 			}
 		case err != nil:
 			return missing, fmt.Errorf("cannot test the %s privilege: %w", check.privilege, err)
 		}
 	}
-	dropped = true // or the user lacks the DROP privilege
+	dropped = true // The last check dropped the table, unless the user lacks the DROP privilege.
 	return missing, nil
 }
 
@@ -194,7 +195,8 @@ func (s *Store) activeArmoryTables(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	// By default, MySQL 8 caches these statistics for up to a day. MariaDB has neither the cache nor the variable.
+	// Disable the statistics cache, in which MySQL 8 keeps update_time for up to a day. Ignore the error, because
+	// MariaDB has neither the cache nor the variable.
 	_, _ = conn.ExecContext(ctx, "SET SESSION information_schema_stats_expiry = 0")
 	return collectStrings(conn.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()
  AND table_name LIKE 'kubesvc\_%' AND update_time > NOW() - INTERVAL 10 MINUTE ORDER BY table_name`))

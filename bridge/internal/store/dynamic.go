@@ -15,8 +15,8 @@ import (
 type DynamicAccount struct {
 	Name, State                    string
 	Zone, Placement, Agent, Source string
-	// Origin identifies the Clouddriver account that this account is synced from, and its version at the time of the
-	// import. It is empty if the account is not synced.
+	// Origin identifies the Clouddriver account that this account is synced from, including the version that was
+	// imported. It is empty if the account is not synced.
 	Origin                           string
 	Labels                           map[string]string
 	Definition                       string
@@ -25,9 +25,11 @@ type DynamicAccount struct {
 	FailedPlacements                 []string
 	Reason                           string
 	DueAt, CreatedAt, StateChangedAt int64
-	// PreviousRevision is the revision that agents served before the last change. It is 0 if there is none, or once an
-	// agent serves the current revision. EncryptedPrevious is the content of that revision. It is written only if set,
-	// and only PreviousDefinitions reads it.
+	// PreviousRevision is the revision that agents served before the last change. It is 0 if there is no such revision,
+	// and is reset to 0 once an agent serves the current revision.
+	//
+	// EncryptedPrevious is the encrypted content of PreviousRevision. UpdateDynamicAccount keeps the stored content if
+	// the field is nil. Queries leave the field nil; use PreviousDefinitions to read the content.
 	PreviousRevision  uint64
 	EncryptedPrevious []byte
 }
@@ -35,10 +37,12 @@ type DynamicAccount struct {
 // ErrExists means that the name is already in use.
 var ErrExists = errors.New("the name already exists")
 
-// KubeconfigSecretPrefix plus the name of a dynamic account is the secret name of its kubeconfig.
+// KubeconfigSecretPrefix is the prefix of the secret name under which a dynamic account's kubeconfig is encrypted. The
+// account name follows the prefix.
 const KubeconfigSecretPrefix = "kubeconfig/"
 
-// PreviousSecretPrefix plus the name of a dynamic account is the secret name of its previous revision.
+// PreviousSecretPrefix is the prefix of the secret name under which a dynamic account's previous revision is encrypted.
+// The account name follows the prefix.
 const PreviousSecretPrefix = "former/"
 
 // NowMillis returns the database's current time in Unix milliseconds.
@@ -116,11 +120,11 @@ func scanDynamicAccount(row interface{ Scan(...any) error }) (DynamicAccount, er
 		&d.FailedPlacements))
 }
 
-// Kubeconfigs returns the encrypted kubeconfigs of dynamic accounts, and the revision that each belongs to.
+// EncryptedKubeconfigs returns the encrypted kubeconfigs of dynamic accounts, and the revision that each belongs to.
 func (s *Store) EncryptedKubeconfigs(ctx context.Context, names []string) (encrypted map[string][]byte,
 	revisions map[string]uint64, err error) {
 	encrypted, revisions = map[string][]byte{}, map[string]uint64{}
-	for part := range slices.Chunk(names, 100) { // kubeconfigs may be large
+	for part := range slices.Chunk(names, 100) { // Use small batches, because kubeconfigs may be large.
 		err := s.eachRow(ctx, `SELECT name, revision, sealed FROM fairlead_dynamic WHERE name IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
@@ -141,7 +145,7 @@ func (s *Store) EncryptedKubeconfigs(ctx context.Context, names []string) (encry
 // change.
 func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[string][]byte, error) {
 	encrypted := map[string][]byte{}
-	for part := range slices.Chunk(names, 100) { // kubeconfigs may be large
+	for part := range slices.Chunk(names, 100) { // Use small batches, because kubeconfigs may be large.
 		err := s.eachRow(ctx, `SELECT name, former_sealed FROM fairlead_dynamic WHERE former <> 0 AND name IN (`+
 			strings.Repeat(",?", len(part))[1:]+`)`, toArgs(part), func(rows *sql.Rows) error {
 			var name string
@@ -157,13 +161,13 @@ func (s *Store) PreviousDefinitions(ctx context.Context, names []string) (map[st
 	return encrypted, nil
 }
 
-// dueExpression is the SQL for the current time plus a delay in milliseconds, or 0 if the delay is negative. It takes
-// the delay as an argument twice.
+// dueAtExpression is the SQL expression for the current time plus a delay in milliseconds. It evaluates to 0 if the
+// delay is negative. The delay must be passed twice.
 const dueAtExpression = "IF(? < 0, 0, " + nowExpression + " + ?)"
 
-// CreateDynamicAccount stores a new dynamic account that is due in dueInMillis, or never if that is negative. The
-// database sets its times, version and revision. It returns ErrExists if the name exists, and ErrNameConflict if an
-// existing name differs only in case.
+// CreateDynamicAccount stores a new dynamic account. It sets DueAt to dueInMillis from now, or to 0 (never) if
+// dueInMillis is negative. The database sets the other times, the version and the revision. It returns ErrExists if the
+// name exists, and ErrNameConflict if an existing name differs only in case.
 func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encrypted []byte,
 	dueInMillis int64) (version uint64, err error) {
 	labels, failedPlacements, err := marshalJSONColumns(d)

@@ -37,8 +37,9 @@ const (
 	errUnknownCollation         = 1273 // ER_UNKNOWN_COLLATION
 	errGroupReplicationConflict = 3101 // ER_TRANSACTION_ROLLBACK_DURING_COMMIT: group replication
 
-	// Errors from a server that is shutting down, full or not ready. Read-only errors (1290, 1792, 1836) appear as a
-	// lost connection: the driver closes it, so that the next connection may reach another server.
+	// The following errors come from a server that is shutting down, out of connections or not ready. Read-only errors
+	// (1290, 1792, 1836) are not listed, because the driver reports them as a lost connection. It closes the connection
+	// so that the next one may reach another server.
 	errTooManyConnections     = 1040 // ER_CON_COUNT_ERROR
 	errNodeNotReady           = 1047 // ER_UNKNOWN_COM_ERROR, Galera: the node has not joined
 	errServerShutdown         = 1053 // ER_SERVER_SHUTDOWN

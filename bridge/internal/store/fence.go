@@ -19,11 +19,13 @@ type Fence struct {
 }
 
 // Attach increments an account's epoch, which fences out all earlier writers, and returns the new epoch. It waits for
-// writes in progress.
+// writes in progress. The new epoch is also greater than resumeEpoch, so that a restored database never issues an epoch
+// twice.
 //
-// The new epoch is also greater than resumeEpoch, so that a restored database never issues an epoch twice. resumed is
-// true if the database shows that instance was the last to attach, so everything committed for resumeEpoch is still
-// stored. An empty instance holds nothing and never resumes.
+// resumed is true if instance still held the fence at resumeEpoch. Everything that it committed in that epoch is then
+// still stored.
+//
+// If instance is "", Attach only revokes the fence, and resumed is false.
 func (s *Store) Attach(ctx context.Context, account, instance string, resumeEpoch uint64) (epoch uint64, resumed bool,
 	err error) {
 	attached, err := s.attach(ctx, AttachRequest{Account: account, Instance: instance, ResumeEpoch: resumeEpoch}, false)
@@ -34,10 +36,11 @@ func (s *Store) Attach(ctx context.Context, account, instance string, resumeEpoc
 type AttachRequest struct {
 	Account, Instance string
 	ResumeEpoch       uint64
-	// Bridge is the bridge of the requesting session. It must check for holders among its own sessions itself.
+	// Bridge is the bridge of the requesting session. The store looks for the current holder only at other bridges, so
+	// this bridge must check its own sessions.
 	Bridge string
-	// TakeoverEpoch is the epoch of a holder from which the account may be taken over. If it is 0, no connected holder
-	// is displaced.
+	// TakeoverEpoch allows taking the account from a connected holder whose epoch equals this value. If it is 0, no
+	// connected holder is displaced.
 	TakeoverEpoch uint64
 	// Reattach is true if the session held the account before and lost it.
 	Reattach bool
@@ -51,9 +54,11 @@ type AttachResult struct {
 	HolderBridge string
 }
 
-// AttachUnlessHeld is like Attach, but does nothing if the holder is another process with a session at another bridge.
-// It also does nothing if the session is reattaching and its own process has since attached the account at another
-// bridge, because the requesting session is then the older of the two.
+// AttachUnlessHeld is like Attach, but does nothing if another agent process holds the account and has a session at
+// another bridge.
+//
+// It also does nothing if req.Reattach is set and the same process has since attached the account at another bridge.
+// The requesting session is then the process's older session.
 func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (AttachResult, error) {
 	return s.attach(ctx, req, true)
 }
@@ -61,7 +66,8 @@ func (s *Store) AttachUnlessHeld(ctx context.Context, req AttachRequest) (Attach
 func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) (result AttachResult, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		result = AttachResult{}
-		// INSERT IGNORE would take a shared lock on an existing row, and two attaches would deadlock.
+		// Create the row with an upsert that changes nothing. INSERT IGNORE would take a shared lock on an existing
+		// row, and two attaches would deadlock.
 		if _, err := tx.ExecContext(ctx,
 			`INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 0, '') ON DUPLICATE KEY UPDATE holder = holder`, req.Account); err != nil {
 			return err
@@ -98,8 +104,8 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 	return result, nil
 }
 
-// ReleaseFences clears the holder of those accounts that instance holds, so that the instance can no longer write to
-// them.
+// ReleaseFences clears the holder of each given account that instance holds, so that the instance can no longer write
+// to it.
 func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []string) error {
 	slices.Sort(accounts)
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -112,8 +118,8 @@ func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []s
 	return nil
 }
 
-// findHolderBridge returns a live bridge other than self at which the holder of an account has a session, or "" if
-// there is none.
+// findHolderBridge returns the bridge at which the holder of an account has a session, or "" if there is none. It
+// ignores dead bridges and the bridge named self.
 func findHolderBridge(ctx context.Context, tx *sql.Tx, account, holder, self string) (bridge string, err error) {
 	err = tx.QueryRowContext(ctx, `SELECT s.bridge FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge
  WHERE s.account = ? AND s.instance = ? AND s.bridge <> ? AND `+bridgeAliveCondition+` LIMIT 1`,

@@ -11,7 +11,7 @@ import (
 // Freeze is a row of fairlead_freeze.
 type Freeze struct {
 	Pattern, Reason, Actor string
-	// Until and Since are in Unix milliseconds.
+	// Until is when the freeze expires, and Since is when it was set. Both are in Unix milliseconds.
 	Until, Since int64
 	// Remaining is the time until the freeze expires, by the database's clock.
 	Remaining time.Duration

@@ -10,8 +10,9 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// CountFailingAccounts returns the number of accounts that had a change within window, and the number whose last change
-// failed. It ignores changes before the last ResetCircuitBreaker. It uses started_idx.
+// CountFailingAccounts counts the accounts that had a mutating operation within window. changed is their total number,
+// and failing is how many of them failed their latest mutation. It ignores operations before the last
+// ResetCircuitBreaker, and uses started_idx.
 func (s *Store) CountFailingAccounts(ctx context.Context, window time.Duration) (changed, failing int, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT COUNT(*), COUNT(CASE WHEN bad > good THEN 1 END) FROM
  (SELECT MAX(CASE WHEN outcome = 'succeeded' THEN started ELSE 0 END) AS good,
@@ -38,10 +39,10 @@ func (s *Store) ResetCircuitBreaker(ctx context.Context, actor string) error {
 // Group is a row of fairlead_group.
 type Group struct {
 	Name string
-	// Definition is JSON, as in accounts.groups.
+	// Definition is the group as JSON, in the format of an accounts.groups entry.
 	Definition string
 	Actor      string
-	// Since is in Unix milliseconds.
+	// Since is when the group was created or last updated, in Unix milliseconds.
 	Since int64
 }
 
@@ -63,8 +64,9 @@ func (s *Store) Groups(ctx context.Context) (list []Group, err error) {
 // ErrGroupChanged means that a group was created, updated or deleted after the caller read it.
 var ErrGroupChanged = errors.New("the group was changed concurrently; retry")
 
-// CreateGroup stores a new group, or returns ErrGroupChanged if it exists. It deletes the manifests that a configured
-// group of the same name left behind, so that the new group cannot sync that group's Secrets.
+// CreateGroup stores a new group, or returns ErrGroupChanged if it exists. It also deletes any manifests stored under
+// the group's name. They come from a group that was defined in the configuration file, and the new group must not sync
+// that group's Secrets.
 func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group (name, definition, actor, since)
@@ -83,7 +85,7 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 	return nil
 }
 
-// UpdateGroup replaces a group. It returns ErrGroupChanged unless the stored definition is previous.
+// UpdateGroup replaces a group. It returns ErrGroupChanged if the stored definition differs from previous.
 func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error {
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, g.Name, previous); err != nil {
@@ -99,8 +101,8 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 	return nil
 }
 
-// DeleteGroup deletes a group and its stored manifests. It returns ErrGroupChanged unless the stored definition is
-// previous.
+// DeleteGroup deletes a group and its stored manifests. It returns ErrGroupChanged if the stored definition differs
+// from previous.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {

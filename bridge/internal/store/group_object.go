@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// GroupObjectPrefix plus "GROUP/OBJECT" is the secret name of a manifest in a group's desired state.
+// GroupObjectSecretPrefix is the prefix of the secret name under which a manifest of a group's desired state is
+// encrypted. "GROUP/OBJECT" follows the prefix.
 const GroupObjectSecretPrefix = "group-object/"
 
 // MaxGroupObjects is how many objects PruneGroupObjects keeps for each group.
@@ -45,15 +46,16 @@ func wrapGroupObjectError(o GroupObject, err error) error {
 	return nil
 }
 
-// ScaleGroupObject records the replica count of an object. It resolves the change that MarkGroupObjectStale recorded
-// for the scale operation.
+// ScaleGroupObject records the replica count of an object. It also decrements UntrackedChanges, which
+// MarkGroupObjectStale incremented for the same scale operation.
 func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ?, stale = GREATEST(stale - 1, 0) WHERE grp = ? AND object = ?`, replicas,
 		group, object)
 	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// MarkGroupObjectStale records that an object was changed other than by applying one manifest to all members.
+// MarkGroupObjectStale increments an object's UntrackedChanges. Call it for any change other than applying one manifest
+// to all members.
 func (s *Store) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET stale = stale + 1 WHERE grp = ? AND object = ?`, group,
 		object)
@@ -82,8 +84,8 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 	return list, nil
 }
 
-// PruneGroupObjects deletes up to limit objects that are older than age, and all but the newest MaxGroupObjects of
-// each group. No statement deletes more than limit rows.
+// PruneGroupObjects deletes up to limit objects that are older than age. It then trims each group to its newest
+// MaxGroupObjects objects. No statement deletes more than limit rows.
 func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+nowExpression+` - ? LIMIT ?`,
 		age.Milliseconds(), limit)

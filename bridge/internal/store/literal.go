@@ -5,8 +5,8 @@ import "strings"
 // Cache rows are written with inline literals instead of placeholders. The driver would escape every double quote of a
 // JSON body, byte by byte into a growing buffer, and the server would have to unescape them again.
 
-// renderInline returns the SQL for a table and n list items, whose values write appends inline. size is the approximate
-// total size of the values.
+// renderInline returns the statement's SQL for a table, with n list items as inline literals. It calls write to append
+// each item. size is the approximate total size of the items, in bytes.
 func (s statement) renderInline(table string, n, size int, write func(text *strings.Builder, i int)) string {
 	prefix, suffix, _ := strings.Cut(strings.ReplaceAll(s.text, "{table}", quoteIdentifier(table)), "{list}")
 	var text strings.Builder

@@ -17,8 +17,8 @@ import (
 //go:embed migrations/*.sql
 var migrations embed.FS
 
-// schemaTable is where goose records the applied migrations. It does not use the default name, because other programs
-// may use goose in Clouddriver's database.
+// schemaVersionTable is where goose records the applied migrations. It does not use the default name, because other
+// programs may use goose in Clouddriver's database.
 const schemaVersionTable = "fairlead_schema"
 
 // Migrate upgrades the fairlead_* tables to this version's schema. A lock serializes bridges that start together.
@@ -42,8 +42,8 @@ func (s *Store) Migrate(ctx context.Context) error {
 const slowMigrationWarningDelay = 15 * time.Second
 
 func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
-	// Altering a large table takes minutes. After a timeout, the statement would keep running on the server, and the
-	// retry would start it again.
+	// Use connections without a read timeout, because altering a large table takes minutes. After a timeout, the
+	// statement would keep running on the server, and the retry would start it again.
 	db := sql.OpenDB(s.migrationConnector)
 	defer func() { err = errors.Join(err, db.Close()) }()
 	defer time.AfterFunc(slowMigrationWarningDelay, func() {
@@ -53,12 +53,13 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 		goose.WithTableName(schemaVersionTable), goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(slog.New(slog.DiscardHandler)))
 	if err != nil {
-		// The database has not been contacted yet, so the files are at fault: two have the same number, for example.
+		// The database has not been contacted yet, so the error is in the migration files, such as a duplicate version
+		// number.
 		return permanentError{fmt.Errorf("the migrations built into this binary are invalid; install another version: %w",
 			err)}
 	}
-	// The locker of goose v3.29 is not used. goose checks for pending migrations before it takes the lock, and fails if
-	// another process is creating the version table at that moment.
+	// Take the migration lock here instead of using the locker of goose v3.29. goose checks for pending migrations
+	// before it takes its lock, and fails if another process is creating the version table at that moment.
 	unlock, err := s.lockMigrations(ctx)
 	if err != nil {
 		return err
@@ -88,8 +89,8 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	return nil
 }
 
-// repairSchemaTable inserts the initial row that goose requires, in case a bridge was interrupted between creating
-// schemaTable and inserting that row.
+// repairSchemaVersionTable inserts the initial row that goose requires, in case a bridge was interrupted between
+// creating schemaVersionTable and inserting that row.
 func (s *Store) repairSchemaVersionTable(ctx context.Context) error {
 	exists, err := s.tableExists(ctx, schemaVersionTable)
 	if err != nil || !exists {
@@ -101,9 +102,9 @@ func (s *Store) repairSchemaVersionTable(ctx context.Context) error {
 	return err
 }
 
-// completeMigration finishes an interrupted migration. The server commits each statement separately, but the migration
-// is recorded only at its end. Objects that already exist are assumed to come from this migration. Manual changes to
-// the tables are detected by the next migration.
+// completeInterruptedMigration runs the remaining statements of a partly applied migration, and records it as applied.
+// A migration can be partly applied because the server commits each statement separately. Tables, columns and indexes
+// that already exist are assumed to come from this migration. The next migration detects manual changes to the tables.
 func (s *Store) completeInterruptedMigration(ctx context.Context, db *sql.DB, files fs.FS,
 	migration *goose.Source) error {
 	content, err := fs.ReadFile(files, migration.Path)
@@ -149,9 +150,9 @@ func (s *Store) MigrateWithRetry(ctx context.Context) error {
 const (
 	rowTemplate  = "cats_v1_resource_template"
 	linkTemplate = "cats_v1_rel_template"
-	// lastTemplateIndex is the index that the last of those migrations adds to rowTemplate (change set
-	// application-index of 20181120-cats.yml, in every Clouddriver since 1.28). A table created from the template
-	// before then would never get the later columns, and Clouddriver's inserts into it would fail permanently.
+	// lastTemplateIndex is the index that Clouddriver's last migration of rowTemplate adds (change set
+	// application-index of 20181120-cats.yml, in every Clouddriver since 1.28). Cache tables must not be created before
+	// this index exists. They would lack the later columns, and Clouddriver's inserts into them would fail permanently.
 	lastTemplateIndex = "application_idx"
 )
 

@@ -24,7 +24,7 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 		if closeErr := conn.Close(); errorNumber(err) == 0 || IsUnavailable(err) || closeErr != nil {
 			return nil, errors.Join(err, closeErr)
 		}
-		return s.acquireMigrationLease(ctx) // the server does not allow GET_LOCK
+		return s.acquireMigrationLease(ctx) // The server does not allow GET_LOCK, so fall back to a lease row.
 	}
 	if acquired.Int64 != 1 {
 		return nil, errors.Join(errMigrationInProgress, conn.Close())
@@ -58,9 +58,9 @@ const lockKeepaliveInterval = 10 * time.Second
 
 var errMigrationInProgress = errors.New("another bridge is migrating the tables and has not finished yet")
 
-// Some database clusters reject GET_LOCK, because the lock would apply to only one node: Percona XtraDB Cluster in
-// ENFORCING mode, and MariaDB since 10.6.13 with wsrep_on. They use a lease row instead, which is replicated to all
-// nodes. If a bridge dies, its lease expires within migrationLeaseTTL.
+// Some database clusters reject GET_LOCK, because the lock would apply to only one node. Examples are Percona XtraDB
+// Cluster in ENFORCING mode, and MariaDB since 10.6.13 with wsrep_on. On these clusters, bridges use a lease row
+// instead, which is replicated to all nodes. If a bridge dies, its lease expires within migrationLeaseTTL.
 const (
 	migrationLeaseTTL           = time.Minute
 	migrationLeaseRenewInterval = migrationLeaseTTL / 4

@@ -49,9 +49,11 @@ type Store struct {
 // account's fence, and these are short.
 const lockWaitSeconds = "5"
 
-// waitTimeoutSeconds is how long the server waits for a connection's next statement; it does not limit running
-// statements. If a bridge's host disappears during a transaction, its fences stay locked until this timeout, and the
-// server's default is hours. idleTimeout closes unused connections well before that.
+// waitTimeoutSeconds is how long the server waits for a connection's next statement. It does not limit running
+// statements. If a bridge's host disappears during a transaction, its fences stay locked until this timeout, whose
+// default on the server is hours.
+//
+// idleConnTimeout is how long the pool keeps an unused connection. It is well below waitTimeoutSeconds.
 const (
 	waitTimeoutSeconds = "30"
 	idleConnTimeout    = 10 * time.Second
@@ -71,7 +73,7 @@ func Open(opts Options) (*Store, error) {
 	}
 	// With interpolation, a multi-row statement takes one round trip and needs no prepared statement.
 	cfg.InterpolateParams = true
-	// writeLiteral relies on this character set, so it overrides the DSN.
+	// Override the DSN's character set, because the escaping in writeLiteral relies on utf8mb4.
 	if err := cfg.Apply(mysql.Charset("utf8mb4", "utf8mb4_general_ci")); err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
@@ -80,7 +82,8 @@ func Open(opts Options) (*Store, error) {
 	cfg.ClientFoundRows = false
 	cfg.ParseTime = false
 	cfg.MultiStatements = false
-	// Read the limit from each server. A larger packet closes the connection, which looks like a network failure.
+	// Zero makes the driver read max_allowed_packet from each server. A packet above that limit would close the
+	// connection, which looks like a network failure.
 	cfg.MaxAllowedPacket = 0
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 5 * time.Second
@@ -157,7 +160,7 @@ func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error 
 		}
 		value, err := password()
 		if err != nil {
-			return errors.Join(err, mysql.ErrInvalidConn) // the failure may be temporary
+			return errors.Join(err, mysql.ErrInvalidConn) // ErrInvalidConn marks the failure as temporary.
 		}
 		if value != "" {
 			next.Passwd = value
@@ -211,8 +214,8 @@ func (s *Store) checkConnection(ctx context.Context, timeout time.Duration) erro
 	return nil
 }
 
-// connector sets the isolation level of each new connection. A DSN cannot do this, because MySQL and MariaDB name the
-// variable differently.
+// readCommittedConnector sets the isolation level of each new connection to READ COMMITTED. A DSN cannot do this,
+// because MySQL and MariaDB name the variable differently.
 type readCommittedConnector struct{ driver.Connector }
 
 func (c readCommittedConnector) Connect(ctx context.Context) (driver.Conn, error) {
@@ -230,8 +233,8 @@ func (c readCommittedConnector) Connect(ctx context.Context) (driver.Conn, error
 	return conn, nil
 }
 
-// driverLogger receives the messages that the driver would print to standard error. Important ones are also returned as
-// errors.
+// driverLogger logs the MySQL driver's messages at debug level instead of standard error. The driver also returns the
+// important messages as errors.
 type driverLogger struct{ log *slog.Logger }
 
 func (l driverLogger) Print(v ...any) {
@@ -275,8 +278,8 @@ func retryOnConflict(ctx context.Context, f func() error) error {
 	}
 }
 
-// inTransaction runs f in a transaction and commits it. It retries the whole transaction on a conflict, so f may be
-// called more than once.
+// runTransactionWithRetry runs f in a transaction and commits it. It retries the whole transaction on a conflict, so f
+// may be called more than once.
 func (s *Store) runTransactionWithRetry(ctx context.Context, f func(*sql.Tx) error) error {
 	return retryOnConflict(ctx, func() error { return s.runTransaction(ctx, f) })
 }
@@ -305,7 +308,7 @@ func execRowsAffected(ctx context.Context, db sqlExecutor, text string, args ...
 	return int(n), err
 }
 
-// executor is a database or a transaction.
+// sqlExecutor is a database or a transaction.
 type sqlExecutor interface {
 	ExecContext(ctx context.Context, text string, args ...any) (sql.Result, error)
 }

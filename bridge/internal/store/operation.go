@@ -27,9 +27,9 @@ type Operation struct {
 	// Unix milliseconds.
 	Age     time.Duration
 	Started int64
-	// These durations are measured from the start of the operation: Waited until it was sent to an agent, Begun until
-	// the agent started it, Ended until the agent finished it, and Duration until the caller had the response. A
-	// negative value means unknown.
+	// These durations are measured from the start of the operation, and are negative if unknown. Waited ends when the
+	// operation was sent to an agent. Begun ends when the agent started it, and Ended when the agent finished it.
+	// Duration ends when the caller received the response.
 	Waited, Begun, Ended, Duration time.Duration
 	// Server is the time spent in the API server.
 	Server  time.Duration
@@ -88,7 +88,7 @@ func fromMilliseconds(ms int64) time.Duration {
 // OperationFilter selects operations. Empty fields match all operations.
 type OperationFilter struct {
 	ID, Account, Verb, Outcome, User, Execution string
-	// Application matches targets whose resource name is the application, or starts with the application and a dash.
+	// Application matches operations on a resource that is named APPLICATION or APPLICATION-*.
 	Application   string
 	MutationsOnly bool
 	// MaxAge excludes operations that started longer ago.
@@ -129,14 +129,14 @@ func (s *Store) Operations(ctx context.Context, f OperationFilter) ([]Operation,
 	return s.queryOperations(ctx, where+` ORDER BY started DESC, id DESC LIMIT ? OFFSET ?`, append(args, f.Limit, f.Offset))
 }
 
-// Cursor is a position in the operation history.
+// OperationCursor is a position in the operation history.
 type OperationCursor struct {
 	StartedAt int64
 	ID        string
 }
 
-// Mutations lists mutating operations, oldest first. It starts after the cursor if that is set, and otherwise lists
-// those within window, where 0 means no limit. It uses started_idx.
+// MutatingOperations lists mutating operations, oldest first. If after is set, the list starts after that position.
+// Otherwise it starts window ago, or at the oldest operation if window is 0. It uses started_idx.
 func (s *Store) MutatingOperations(ctx context.Context, window time.Duration, after OperationCursor,
 	limit int) ([]Operation, error) {
 	const order = ` ORDER BY started, id LIMIT ?`
@@ -173,7 +173,7 @@ func (s *Store) queryOperations(ctx context.Context, condition string, args []an
 	return list, rows.Err()
 }
 
-// OperationMinute counts the operations that all bridges received in one minute.
+// MinuteOperationCount counts the operations that all bridges received in one minute.
 type MinuteOperationCount struct {
 	// StartTime is in Unix milliseconds.
 	StartTime int64
@@ -182,7 +182,7 @@ type MinuteOperationCount struct {
 	Failed uint64
 }
 
-// OperationMinutes returns per-minute operation counts within window, oldest first. It omits minutes without
+// CountOperationsPerMinute returns per-minute operation counts within window, oldest first. It omits minutes without
 // operations, and uses started_idx.
 func (s *Store) CountOperationsPerMinute(ctx context.Context, window time.Duration) ([]MinuteOperationCount, error) {
 	var list []MinuteOperationCount
@@ -214,7 +214,7 @@ func (s *Store) PruneOperations(ctx context.Context, age time.Duration, limit in
 // OperationMode is a row of fairlead_mode.
 type OperationMode struct {
 	Pattern, Mode string
-	// Since is in Unix milliseconds.
+	// Since is when the mode was set, in Unix milliseconds.
 	Since int64
 }
 

@@ -30,8 +30,8 @@ func (s *Store) Unpause(ctx context.Context, account string) (bool, error) {
 	return n > 0, nil
 }
 
-// PausedAccounts returns when each paused account was paused, in Unix milliseconds. Accounts that BeginArmoryWait
-// paused are in both maps.
+// PausedAccounts returns when each paused account was paused, in Unix milliseconds. waiting is the subset of paused
+// that is waiting for the Armory Scale Agent to stop serving the account.
 func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]int64, err error) {
 	if paused, err = s.queryAccountTimes(ctx, "list paused accounts", `SELECT account, since FROM fairlead_pause`); err != nil {
 		return nil, nil, err
@@ -43,9 +43,9 @@ func (s *Store) PausedAccounts(ctx context.Context) (paused, waiting map[string]
 	return paused, waiting, err
 }
 
-// BeginArmoryWait pauses an account that is about to be stored for the first time, because the Armory Scale Agent
-// serves it. It does nothing if the account is already stored or paused, or belongs to a wave, which manages the pause
-// itself.
+// PauseForArmory pauses caching for a new account that the Armory Scale Agent still serves, and reports whether it did.
+// It does nothing if the account is already stored or paused. It also does nothing if the account belongs to a
+// migration wave, because the wave manages the pause itself.
 func (s *Store) PauseForArmory(ctx context.Context, account string) (waiting bool, err error) {
 	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) SELECT ?, `+nowExpression+
 		`, 'armory' FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing)
@@ -58,7 +58,7 @@ func (s *Store) PauseForArmory(ctx context.Context, account string) (waiting boo
 	return n > 0, err
 }
 
-// EndArmoryWaits ends the pauses that BeginArmoryWait and SuspendCaching started. It keeps pauses that a user
+// EndArmoryPauses ends the pauses that PauseForArmory and SuspendCaching started. It keeps pauses that a user
 // requested.
 func (s *Store) EndArmoryPauses(ctx context.Context, accounts []string) error {
 	for part := range slices.Chunk(accounts, maxStatementRows) {

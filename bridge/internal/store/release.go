@@ -20,8 +20,8 @@ func (s *Store) ReleaseAccount(ctx context.Context, account string) error {
 	return nil
 }
 
-// HandOverAccount records that Clouddriver starts polling a released account now. It reports whether a cleanup is
-// running that is not aware of the handover (see BlockNewAccounts).
+// HandOverAccount records that Clouddriver starts polling a released account now. It reports whether a cache cleanup of
+// Clouddriver is running (see BlockNewAccounts). Such a cleanup started before the handover and is not aware of it.
 func (s *Store) HandOverAccount(ctx context.Context, account string) (cleanupRunning bool, err error) {
 	if _, err = s.db.ExecContext(ctx, `UPDATE fairlead_release SET since = `+nowExpression+` WHERE account = ?`,
 		account); err == nil {
@@ -46,7 +46,7 @@ func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duratio
 	return account, nil
 }
 
-// Resume undoes ReleaseAccount, and reports whether the account was released.
+// UndoRelease undoes ReleaseAccount, and reports whether the account was released.
 func (s *Store) UndoRelease(ctx context.Context, account string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {

@@ -13,9 +13,11 @@ import (
 // Rollout is a row of fairlead_group_change.
 type Rollout struct {
 	ID, Group, Verb, Target, User string
-	// Execution is Orca's header, Pipeline its first part, and Task the ID of Clouddriver's task.
+	// Execution is the value of Orca's execution header, and Pipeline is the first part of that value. Task is the ID
+	// of Clouddriver's task.
 	Execution, Pipeline, Task string
-	// Bridge runs the rollout. Owner is different for each process and each takeover.
+	// Bridge is the name of the bridge that runs the rollout. Owner is an ID that changes with each bridge process and
+	// each takeover.
 	Bridge, Owner string
 	State         string
 	// Waves is the number of started waves.
@@ -23,9 +25,9 @@ type Rollout struct {
 	Plan  string
 	// Sequence increases with each save, so that a save that timed out cannot commit after a later one.
 	Sequence int64
-	// StopReason asks the owner to stop.
+	// StopReason is set when a stop has been requested. The owner must then stop the rollout.
 	StopReason string
-	// Command, Output and Detail are encrypted. Lists of rollouts omit them.
+	// Command, Output and Detail are encrypted. Queries that list rollouts leave them nil, unless documented otherwise.
 	Command, Output, Detail []byte
 	// StartedAt is in Unix milliseconds.
 	StartedAt int64
@@ -42,7 +44,7 @@ type LegacyMemberResult struct {
 }
 
 // CreateRollout stores a rollout that started r.Age ago, and the keys of the objects that it changes. It is idempotent.
-// The owner must redact what it stores about Secrets.
+// The caller must redact any text about Secrets before it is stored.
 func (s *Store) CreateRollout(ctx context.Context, r Rollout, objects ...string) error {
 	err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_group_change
@@ -89,8 +91,10 @@ func (s *Store) HeartbeatRollout(ctx context.Context, id, owner string) (owned b
 }
 
 // TakeOverRollout transfers an unfinished rollout from previousOwner to owner. It reports false if another process took
-// over first. Older bridges change the owner without updating redacted_by, so the two columns differ permanently once
-// such a bridge has owned the rollout.
+// over first.
+//
+// The column redacted_by equals the owner as long as every owner has redacted its writes. Older bridges neither redact
+// nor update redacted_by. Once such a bridge has owned the rollout, the two columns differ permanently.
 func (s *Store) TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (owned bool,
 	err error) {
 	return s.updateRollout(ctx,
@@ -131,7 +135,7 @@ func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []L
 	return results, nil
 }
 
-// The encrypted columns that a query for rollouts selects.
+// These SQL fragments select the encrypted columns Command, Output and Detail, with NULL for each omitted column.
 const (
 	selectNoBlobs    = `NULL, NULL, NULL`
 	selectDetailBlob = `NULL, NULL, detail`

@@ -12,7 +12,7 @@ import (
 
 // This file has the queries that find overlapping rollouts and track Orca's polls.
 
-// targetHash shortens an object's key, which can be too long for an index.
+// targetHash returns a short hash of an object's key, because the key itself can be too long for an index.
 func targetHash(object string) string {
 	sum := sha256.Sum256([]byte(object))
 	return hex.EncodeToString(sum[:16])
@@ -33,8 +33,9 @@ func putRolloutTargets(ctx context.Context, tx *sql.Tx, id string, objects []str
 	return nil
 }
 
-// ConcurrentRollouts returns the rollouts, in any group, that change one of the objects and that are unfinished or
-// ended within window. It includes Detail. It uses state_seen_idx and the primary key of the targets.
+// ConcurrentRollouts returns the rollouts of any group that change one of the objects. It considers unfinished rollouts
+// and rollouts that ended within window. The result includes Detail. It uses state_seen_idx and the primary key of
+// fairlead_group_target.
 func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 	window time.Duration) ([]Rollout, error) {
 	if len(objects) == 0 {
@@ -50,8 +51,8 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
  AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects)), args...)
 }
 
-// ObjectRollouts returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
-// It includes Detail.
+// ObjectRollouts returns up to limit rollouts of one object, newest first. If group is "", it searches all groups. The
+// result includes Detail.
 func (s *Store) ObjectRollouts(ctx context.Context, group, object string, limit int) ([]Rollout, error) {
 	return s.queryRollouts(ctx, selectDetailBlob, `WHERE ? IN ('', grp) AND id IN
  (SELECT id FROM fairlead_group_target WHERE object = ?) ORDER BY began DESC, id LIMIT ?`,
@@ -66,7 +67,7 @@ type RolloutSignals struct {
 	PollAge time.Duration
 }
 
-// RolloutSignals returns the signals for a rollout. It uses only primary keys.
+// RolloutSignals returns a rollout's stop request and the time since Orca last polled it. It uses only primary keys.
 func (s *Store) RolloutSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
 	var age sql.NullInt64
 	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, CAST(`+nowExpression+` AS SIGNED) - p.polled
@@ -84,7 +85,7 @@ func (s *Store) PutTaskPolls(ctx context.Context, tasks []string) error {
 	insert := statement{
 		text: `INSERT INTO {table} (task, polled) VALUES {list} ON DUPLICATE KEY UPDATE polled = VALUES(polled)`,
 	}
-	// Sorted, so that two bridges lock the rows in the same order.
+	// Sort the tasks, so that two bridges lock the rows in the same order.
 	for batch := range slices.Chunk(slices.Sorted(slices.Values(tasks)), maxStatementRows) {
 		var args []any
 		for _, task := range batch {
@@ -106,8 +107,8 @@ func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) 
 	return current, wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }
 
-// pruneRolloutIndexes deletes old targets and polls. It selects them by their own age, because older bridges delete
-// rollouts without deleting these rows.
+// pruneTargetsAndPolls deletes old rows of fairlead_group_target and fairlead_task_poll. It selects the rows by their
+// own age, because older bridges delete rollouts without deleting these rows.
 func (s *Store) pruneTargetsAndPolls(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {

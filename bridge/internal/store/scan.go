@@ -72,8 +72,8 @@ func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (b
 	return deleted != 0, nil
 }
 
-// Scan is a row of fairlead_scan: the result of a bridge's scan of an account source. Times are Unix milliseconds, by
-// the database's clock.
+// ScanResult is a row of fairlead_scan: the result of a bridge's scan of an account source. Times are Unix
+// milliseconds, by the database's clock.
 type ScanResult struct {
 	Source, Bridge string
 	ScannedAt      int64
@@ -100,7 +100,7 @@ func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttl
 	return holder == bridge, nil
 }
 
-// PutScan stores a scan result if scan.Bridge holds the lease.
+// PutScanResult stores a scan result if scan.Bridge holds the lease.
 func (s *Store) PutScanResult(ctx context.Context, scan ScanResult) error {
 	if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_scan SET at = `+nowExpression+
 		`, found = ? WHERE source = ? AND bridge = ?`, scan.Result, scan.Source, scan.Bridge); err != nil {
@@ -117,7 +117,7 @@ func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 	return nil
 }
 
-// Scans lists the latest scan result of each source, sorted by source.
+// ScanResults lists the latest scan result of each source, sorted by source.
 func (s *Store) ScanResults(ctx context.Context) ([]ScanResult, error) {
 	var list []ScanResult
 	err := s.eachRow(ctx, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,

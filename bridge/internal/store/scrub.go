@@ -10,13 +10,14 @@ import (
 	"github.com/fairlead/fairlead/internal/redact"
 )
 
-// Bridges up to 0.2.0 store cluster messages that can quote Secrets, also after the migration: during a rolling upgrade
-// or after a rollback. Reads redact such rows, and the functions in this file rewrite them.
+// Bridges up to 0.2.0 store API server messages that can quote Secrets. They can still do so after the schema
+// migration, during a rolling upgrade or after a rollback. The store therefore redacts such rows on every read. The
+// functions in this file scrub the rows, that is, they rewrite them in redacted form.
 
 // maxScrubRows is how many rows one statement of a scrub reads or updates.
 const maxScrubRows = 1000
 
-// redactedReason returns the reason of o that is safe to show and to keep.
+// redactedReason returns o.Reason, redacted if the operation may have touched a Secret.
 func (o *Operation) redactedReason() string {
 	if o.SecretFree || !redact.MayHaveTouchedSecret(o.Verb, o.Target) {
 		return o.Reason
@@ -24,9 +25,11 @@ func (o *Operation) redactedReason() string {
 	return redact.StoredReason(o.Outcome, o.Reason)
 }
 
-// ScrubOperations redacts stored reasons, and returns how many rows it changed. Its position is stored after each
-// batch, so the whole table is read only once. Later calls begin overlap before that position, because an operation
-// gets its reason when it ends, but is ordered by when it started.
+// ScrubOperations redacts the reasons in the operation history, and returns how many rows it changed.
+//
+// It saves its position after each batch, so the whole table is read only once. A later call starts earlier than the
+// saved position by the duration overlap. That is necessary because rows are ordered by start time, but get their
+// reason only when the operation ends.
 func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (changed int, err error) {
 	var after OperationCursor
 	err = s.db.QueryRowContext(ctx, `SELECT COALESCE(MAX(started), 0) FROM fairlead_scrub`).Scan(&after.StartedAt)
@@ -42,7 +45,8 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 		n, err = s.scrubOperationBatch(ctx, batch)
 		changed += n
 		if err == nil {
-			// A row from the future must not move the position past rows that are still to be written.
+			// Cap the saved position at the current time. Otherwise a row with a future start time would cause later
+			// rows to be skipped.
 			_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_scrub (id, started) VALUES (1, LEAST(?, `+nowExpression+`))
  ON DUPLICATE KEY UPDATE started = GREATEST(started, VALUES(started))`, after.StartedAt)
 		}
@@ -67,7 +71,8 @@ func (s *Store) operationsToScrub(ctx context.Context, after OperationCursor) (b
 	return batch, err
 }
 
-// scrubOperations updates a batch by primary key, with one statement for each distinct result.
+// scrubOperationBatch stores the redacted reasons of a batch, by primary key. It runs one statement for each distinct
+// pair of outcome and reason.
 func (s *Store) scrubOperationBatch(ctx context.Context, batch []Operation) (changed int, err error) {
 	type update struct{ outcome, reason string }
 	setReason := statement{text: `UPDATE {table} SET reason = ? WHERE outcome = ? AND id IN ({list})`}
@@ -92,7 +97,7 @@ func (s *Store) scrubOperationBatch(ctx context.Context, batch []Operation) (cha
 // ScrubRollouts redacts the rollouts that an older bridge has owned, and returns how many rows it changed. It uses the
 // primary key. Owner, state and version are unchanged, so a running rollout can still be resumed.
 func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
-	const maxRollouts = 100 // a plan lists every member of its group
+	const maxRollouts = 100 // Use small batches, because a plan lists every member of its group.
 	for after := ""; ; {
 		var batch []Rollout
 		err := s.eachRow(ctx, `SELECT id, verb, target, plan FROM fairlead_group_change
@@ -116,7 +121,8 @@ func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
 	}
 }
 
-// scrubRollout updates only values that are unchanged since they were read, because the owner may still write.
+// scrubRollout redacts the plan and the member results of one rollout. It updates only values that are unchanged since
+// they were read, because the rollout's owner may still be writing.
 func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err error) {
 	if !redact.MayHaveTouchedSecret(c.Verb, c.Target) {
 		return 0, nil
@@ -148,8 +154,8 @@ func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err e
 	return changed, err
 }
 
-// redactPlan redacts the JSON field "said", the only field of a plan that quotes cluster messages. It replaces an
-// unparsable plan with another unparsable value, because an empty plan would let a resumed rollout start over.
+// redactPlan redacts the JSON field "said", which is the only field of a plan that quotes API server messages. If the
+// plan is not valid JSON, it returns "invalid" instead of an empty plan, which would let a resumed rollout start over.
 func redactPlan(plan string) string {
 	var fields map[string]any
 	if json.Unmarshal([]byte(plan), &fields) != nil {
@@ -160,6 +166,6 @@ func redactPlan(plan string) string {
 		return plan
 	}
 	fields["said"] = redact.Summary(message)
-	redacted, _ := json.Marshal(fields) // decoded JSON can be encoded
+	redacted, _ := json.Marshal(fields) // Values that were decoded from JSON can always be encoded.
 	return string(redacted)
 }

@@ -35,8 +35,9 @@ func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []
 	return stored, err
 }
 
-// ForEachEncrypted calls visit for every encrypted value: those that Secrets returns, and the stored manifests of
-// groups, whose names begin with GroupObjectPrefix. visit may use the store. Its first error ends the iteration.
+// ForEachEncrypted calls visit for every encrypted value in the database. These are the results of Secrets and the
+// stored manifests of groups, whose names begin with GroupObjectSecretPrefix. visit may use the store. The first error
+// from visit ends the iteration.
 func (s *Store) ForEachEncrypted(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	secrets, err := s.Secrets(ctx)
 	if err != nil {
@@ -99,7 +100,8 @@ func (s *Store) SetKeyIDs(ctx context.Context, bridge, ids string) error {
 	return err
 }
 
-// KeyIDs returns the key IDs of each live bridge. The value is empty if the bridge has not published them yet.
+// KeyIDs returns the encryption key IDs of each running bridge. The value is empty if the bridge has not published them
+// yet.
 func (s *Store) KeyIDs(ctx context.Context) (map[string]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT b.name, b.key_ids FROM fairlead_bridge b WHERE `+bridgeAliveCondition, heartbeatTimeoutMillis())
 	if err != nil {

@@ -10,7 +10,7 @@ import "strings"
 type statement struct {
 	name  string
 	index string
-	// covering is true if the statement reads only the index.
+	// usesCoveringIndex is true if the statement reads only the index.
 	usesCoveringIndex bool
 	text              string
 }
@@ -38,16 +38,16 @@ func likePrefix(prefix string) string {
 // nowExpression is the SQL for the database's current time in Unix milliseconds. Connections use UTC.
 const nowExpression = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS UNSIGNED)"
 
-// The frequently run statements. The query plan test checks those that are listed in statements.
+// These are the frequently run statements. A test checks the query plan of each one in planCheckedStatements.
 var (
 	lockFencesStmt = statement{
 		name:  "fence check",
 		index: "PRIMARY",
-		// Without the hint, the server scans a small table, and the scan waits for locks on unrelated accounts.
+		// Without FORCE INDEX, the server scans a small table, and the scan waits for locks on unrelated accounts.
 		text: `SELECT account, epoch, holder FROM {table} FORCE INDEX (PRIMARY) WHERE account IN ({list}) ORDER BY account LOCK IN SHARE MODE`,
 	}
-	// The IF expressions preserve a row whose ID or agent is equal only under the collation. They also preserve
-	// last_updated if the body is the same, so that the row does not change at all.
+	// The IF expressions leave an existing row unchanged if its key matches only under the collation and not byte for
+	// byte. They also keep last_updated if the body is the same, so that the row does not change at all.
 	putRowsStmt = statement{
 		name: "put rows", index: "PRIMARY",
 		text: `INSERT INTO {table} (id, agent, body_hash, body, last_updated) VALUES {list} ON DUPLICATE KEY UPDATE
@@ -64,10 +64,12 @@ var (
 		name: "present links", index: "PRIMARY", usesCoveringIndex: true,
 		text: `SELECT uuid FROM {table} FORCE INDEX (PRIMARY) WHERE uuid IN ({list})`,
 	}
-	// Deletes join from the list of keys and look up each key. With a WHERE condition instead, the server scans a small
-	// table despite the hint, and the scan waits for unrelated rows and deadlocks. The first SELECT of the keys returns
-	// no row. It only gives the keys the collation of the table's columns, because the index cannot be used with
-	// another collation.
+	// The delete statements join a derived table of keys to the target table, so that the server looks up each key.
+	// With a WHERE condition, the server would scan a small table despite FORCE INDEX. That scan would wait for
+	// unrelated rows and deadlock.
+	//
+	// The derived table's first SELECT returns no row. It only gives the keys the collation of the target table's
+	// columns, because the index cannot be used with another collation.
 	deleteRowsStmt = statement{
 		name: "delete rows", index: "PRIMARY",
 		text: `DELETE t FROM (SELECT id, agent FROM {table} WHERE FALSE{union}) AS k
@@ -103,7 +105,7 @@ var (
 		text:              `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
 	}
 	rowEntriesStmt = statement{
-		// The bodies are hashed too, to detect an edited body that no longer matches its stored hash.
+		// The query also hashes each body, to detect an edited body that no longer matches its stored hash.
 		name:  "entries of rows",
 		index: "agent_body_hash_idx",
 		text:  `SELECT id, IF(body_hash = SHA2(body, 256), LEFT(body_hash, 16), '') FROM {table} WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY)`,

@@ -73,7 +73,7 @@ const (
 	RedeemRevoked
 	// RedeemExpired means that the token has expired and the key is not yet enrolled.
 	RedeemExpired
-	// RedeemUsedUp means that other keys have consumed all uses of the token.
+	// RedeemExhausted means that other keys have consumed all uses of the token.
 	RedeemExhausted
 )
 
@@ -148,8 +148,8 @@ func (s *Store) TokensDigest(ctx context.Context) (digest string, err error) {
 }
 
 // PruneTokens deletes at most limit tokens that were revoked or expired more than age milliseconds ago. It keeps an
-// expired limited-use token that agents enrolled with, because their certificates remain valid. A token never becomes
-// valid again, so it is safe to interrupt either statement.
+// expired limited-use token that agents enrolled with, because their certificates remain valid. It needs no
+// transaction: a token never becomes valid again, so a partial deletion is harmless.
 func (s *Store) PruneTokens(ctx context.Context, age int64, limit int) (deleted int64, err error) {
 	ids, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_token t WHERE revoked <> 0 AND revoked < `+nowExpression+` - ?
  OR expires <> 0 AND expires < `+nowExpression+` - ? AND NOT EXISTS (SELECT 1 FROM fairlead_token_use u WHERE u.token = t.id) LIMIT ?`, age, age, limit))

@@ -9,8 +9,8 @@ import (
 	"path"
 )
 
-// PendingMigrations returns the migrations that this binary would run, in order. newer is the schema version if it is
-// newer than this binary supports.
+// PendingMigrations returns the migrations that this binary would run, in order. If the database's schema is newer than
+// this binary supports, it returns no files and sets newer to the schema version.
 func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer int64, err error) {
 	if newer, err = s.newerSchemaVersion(ctx); err != nil || newer > 0 {
 		return nil, newer, err
@@ -42,13 +42,14 @@ type RunningProcess struct {
 	Capability    uint32
 }
 
-// RunningBridges lists the live bridges. It reads only columns of the first release, so it works with any schema
-// version.
+// RunningBridges lists the bridges whose heartbeat has not timed out. It reads only columns that exist since the first
+// release, so it works with any schema version.
 func (s *Store) RunningBridges(ctx context.Context) ([]RunningProcess, error) {
 	return s.queryRunningProcesses(ctx, `SELECT b.name, b.version, 0 FROM fairlead_bridge b WHERE `+bridgeAliveCondition+` ORDER BY b.name`)
 }
 
-// RunningAgents lists the agents of live bridges. Like RunningBridges, it works with any schema version.
+// RunningAgents lists the agents that are connected to running bridges. Like RunningBridges, it works with any schema
+// version.
 func (s *Store) RunningAgents(ctx context.Context) ([]RunningProcess, error) {
 	return s.queryRunningProcesses(ctx, `SELECT a.agent, a.version, a.capability FROM fairlead_agent a JOIN fairlead_bridge b ON b.name = a.bridge
  WHERE `+bridgeAliveCondition+` ORDER BY a.agent`)

@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// This file reads Clouddriver's tables as its views do.
+// This file has queries that read the cache tables in the same way as Clouddriver's views.
 
-// LogicalIDFilter selects rows of applications or clusters. Their IDs must start with Prefix and, if Contains is not
-// empty, contain it, ignoring case.
+// LogicalIDFilter selects rows of applications or clusters, which Clouddriver calls logical types. An ID must start
+// with Prefix. If Contains is set, the rest of the ID must contain it. Both comparisons ignore case.
 type LogicalIDFilter struct {
 	Table, Prefix, Contains string
 	// Account selects the rows that this account wrote. Empty matches any account.
@@ -61,8 +61,8 @@ func (s *Store) CachingAgentsByID(ctx context.Context, table string, ids []strin
 	return writers, nil
 }
 
-// LinkedIDs lists the distinct targets of the links from ids that have type relType and start with prefix. It stops
-// once it has more than limit. It uses rel_ids_type_idx. A missing table counts as empty.
+// LinkedIDs lists the distinct IDs that the given ids link to. It returns only targets that have type relType and start
+// with prefix. It stops once it has more than limit results. A missing table counts as empty. It uses rel_ids_type_idx.
 func (s *Store) LinkedIDs(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string,
 	error) {
 	var list []string

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Wave is a row of fairlead_wave.
+// MigrationWave is a row of fairlead_wave: a set of accounts that are migrated to Fairlead together.
 type MigrationWave struct {
 	ID       uint64
 	Actor    string
@@ -22,9 +22,9 @@ type MigrationWave struct {
 type WaveAccount struct {
 	Wave    uint64
 	Account string
-	// Held is true while the account belongs to the wave, which is until it is rolled back.
+	// Held is true while the account belongs to the wave. It becomes false when the account is rolled back.
 	Held bool
-	// Intent is what the wave does: "create", "store" or "activate".
+	// Intent is the action that the wave takes for the account: "create", "store" or "activate".
 	Intent   string
 	Prepared bool
 	// Revision is the revision that the wave gave the dynamic account, or 0 if the wave has not reached that step.
@@ -48,7 +48,8 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	return uint64(id), err
 }
 
-// FindOpenWave returns the latest wave with these patterns that still holds accounts.
+// FindOpenWave returns the ID of the latest wave that has these patterns and at least one account that was not rolled
+// back.
 func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64, found bool, err error) {
 	text, err := json.Marshal(patterns)
 	if err != nil {
@@ -65,14 +66,14 @@ func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64,
 	return id, true, nil
 }
 
-// ClaimWaveAccount adds an account to a wave and returns the resulting claim. The claim belongs to another wave if that
-// wave claimed the account first.
+// ClaimWaveAccount adds an account to a wave, and returns the account's current row. If another wave claimed the
+// account first, the returned row belongs to that wave.
 func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
  ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
 		a.Wave, a.Account, a.Account, a.Intent, a.Prepared)
-	// a duplicate was rolled back from this wave and belongs to another
+	// Ignore a duplicate key. It means that the account was rolled back from this wave and now belongs to another wave.
 	if err != nil && errorNumber(err) != errDuplicateEntry {
 		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.Wave, err)
 	}
@@ -99,7 +100,7 @@ func (s *Store) PutWaveAccount(ctx context.Context, a WaveAccount) error {
 	return nil
 }
 
-// HeldWaveAccounts lists the accounts that were migrated and not rolled back, sorted by wave and name.
+// ActiveWaveAccounts lists the accounts that were migrated and not rolled back, sorted by wave and name.
 func (s *Store) ActiveWaveAccounts(ctx context.Context) ([]WaveAccount, error) {
 	return s.queryWaveAccounts(ctx, `held IS NOT NULL`)
 }
@@ -152,8 +153,8 @@ func (s *Store) queryWaveAccounts(ctx context.Context, condition string, args ..
 	return list, nil
 }
 
-// SuspendCaching suspends an account's caching, starting with its first attach, until Unpause or EndArmoryWaits. Unlike
-// Pause, it is for an account that has never been attached, and leaves the fence unchanged.
+// SuspendCaching pauses caching for an account that has never been attached. The pause lasts until Unpause or
+// EndArmoryPauses. Unlike Pause, it leaves the fence unchanged.
 func (s *Store) SuspendCaching(ctx context.Context, account string) error {
 	if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_pause (account, since, why) VALUES (?, `+nowExpression+
 		`, 'armory') ON DUPLICATE KEY UPDATE since = since`, account); err != nil {

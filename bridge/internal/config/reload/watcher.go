@@ -47,7 +47,8 @@ func (w *Watcher) Run(ctx context.Context) error {
 		}
 		return string(content)
 	}
-	// The file may have changed while the bridge waited for its database, so the first stable content is always loaded.
+	// Start with a value that matches no file content, so that the file is always reloaded once. It may have changed
+	// while the bridge was waiting for its database.
 	applied := "error: not read yet"
 	for previous := read(); ; {
 		select {
