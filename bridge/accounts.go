@@ -19,7 +19,7 @@ func (b *Bridge) newDirectory() *directory.Directory {
 		Bridge:        b.cfg.Name,
 		Version:       b.version,
 		AgentsAddress: b.cfg.Agents.Own,
-		Metrics:       b.metrics,
+		Metrics:       b.metricsRegistry,
 		Log:           b.log,
 	})
 }
@@ -40,12 +40,12 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		IsPluginActive:    b.pluginCallers.Connected,
 		FindGroup:         group.NameIndex{Store: b.store, Configured: b.policies.Groups}.Named,
 		Policy:            b.policies.Account,
-		Metrics:           b.metrics,
+		Metrics:           b.metricsRegistry,
 	})
 }
 
 // newDynamic creates the service that assigns dynamic accounts to agents.
-func (b *Bridge) newDynamic() *dynamic.Service {
+func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 	return dynamic.New(dynamic.Options{
 		Store:     b.store,
 		Registry:  b.registry,
@@ -62,7 +62,7 @@ func (b *Bridge) scanOptions() scan.Options {
 	d := b.cfg.Accounts.Dynamic
 	opts := scan.Options{
 		Store:     b.store,
-		Dynamic:   b.dynamic,
+		Dynamic:   b.dynamicAccounts,
 		Released:  b.registry.Released,
 		Bridge:    b.cfg.Name,
 		Intercept: !d.Scan.WithoutInterception,
@@ -81,7 +81,7 @@ func (b *Bridge) scanOptions() scan.Options {
 // released to Clouddriver.
 func (b *Bridge) rejectedAccounts() []rejected.Account {
 	released := b.registry.Released()
-	return slices.DeleteFunc(b.rejected.List(), func(r rejected.Account) bool {
+	return slices.DeleteFunc(b.rejectionTracker.List(), func(r rejected.Account) bool {
 		_, isReleased := released[r.Name]
 		return isReleased
 	})

@@ -52,7 +52,7 @@ var _ adminv1connect.AdminServiceHandler = adminHandlers{}
 func (b *Bridge) newAdmin() (*admin.Server, error) {
 	audit := admin.NewAudit(b.store, b.cfg.Name, b.log)
 	dynamicAPI := &dynamicapi.Dynamic{
-		Accounts:    b.dynamic,
+		Accounts:    b.dynamicAccounts,
 		Registry:    b.registry,
 		Disabled:    b.cfg.Accounts.Dynamic.Disabled,
 		Servers:     b.cfg.Accounts.Dynamic.Servers,
@@ -70,14 +70,14 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	armoryAPI := &armory.API{
 		Database:              b.store,
 		Accounts:              b.registry,
-		DynamicAccounts:       b.dynamic,
+		DynamicAccounts:       b.dynamicAccounts,
 		Dynamic:               dynamicAPI,
 		GetClouddriverAccount: b.scanner.GetAccount,
 		OriginOf:              b.scanner.OriginOf,
 		Disconnect:            agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.Groups{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupSpecs}
+	groups := &groupapi.Groups{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry}
 	freezeAPI := &operationsapi.FreezeControl{
 		Freezes:        b.freezes,
 		Accounts:       catalog.WithGroups{Registry: b.registry, Groups: b.groups}.List,
@@ -93,7 +93,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Bridge:          b.cfg.Name,
 			AgentsAddress:   b.trust.AgentsAddress(),
 			Registry:        b.registry,
-			DynamicAccounts: b.dynamic,
+			DynamicAccounts: b.dynamicAccounts,
 			Rejections:      b.rejectedAccounts,
 			Kinds:           b.sessions.Kinds,
 			KindsFromPeers:  b.peers.Kinds,
@@ -156,7 +156,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 				Bridge:  b.cfg.Name,
 				Version: b.version,
 				NoAgentReason: func(account, zone string) string {
-					return dynamic.CheckPlacement(account, zone, b.dynamic.Agents())
+					return dynamic.CheckPlacement(account, zone, b.dynamicAccounts.Agents())
 				},
 				Key: b.keyring,
 				Log: b.log,
@@ -179,7 +179,7 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 			Version: b.version,
 			Started: b.startedAt,
 			Store:   b.store,
-			Metrics: b.metrics,
+			Metrics: b.metricsRegistry,
 			Log:     b.log,
 		},
 		Store:         b.store,
@@ -191,7 +191,7 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 		Sessions:      b.sessions,
 		Runner:        b.runner,
 		Groups:        b.groups,
-		GroupRegistry: b.groupSpecs,
+		GroupRegistry: b.groupRegistry,
 		Plugin:        b.plugin,
 		PluginCallers: b.pluginCallers,
 		Log:           b.log,
@@ -203,7 +203,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 	return migration.New(migration.Options{
 		Store:                   b.store,
 		Registry:                b.registry,
-		Dynamic:                 b.dynamic,
+		Dynamic:                 b.dynamicAccounts,
 		Key:                     b.keyring,
 		Servers:                 b.cfg.Accounts.Dynamic.Servers,
 		OriginOf:                b.scanner.OriginOf,
@@ -217,7 +217,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 }
 
 func (b *Bridge) groupNames() (names []string) {
-	for _, spec := range b.groupSpecs.All() {
+	for _, spec := range b.groupRegistry.All() {
 		names = append(names, spec.Name)
 	}
 	return names

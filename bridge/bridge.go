@@ -64,26 +64,26 @@ type Bridge struct {
 	cache    *cache.Writer
 	registry *accounts.Registry
 	// directory tracks the connected bridges and agents.
-	directory      *directory.Directory
-	dynamic        *dynamic.Service
-	rejected       *rejected.Tracker
-	scanner        *scan.Scanner
-	trust          *trust.Manager
-	history        *operations.History
-	modes          *operations.Modes
-	freezes        *operations.Freezes
-	runner         *operations.CountingRunner
-	groups         *group.Groups
-	circuitBreaker *group.CircuitBreaker
+	directory        *directory.Directory
+	dynamicAccounts  *dynamic.Service
+	rejectionTracker *rejected.Tracker
+	scanner          *scan.Scanner
+	trust            *trust.Manager
+	history          *operations.History
+	modes            *operations.Modes
+	freezes          *operations.Freezes
+	runner           *operations.CountingRunner
+	groups           *group.Groups
+	circuitBreaker   *group.CircuitBreaker
 	// groupSpecs holds the group definitions.
-	groupSpecs *group.Registry
-	peers      *peer.Client
-	sessions   *session.Service
-	plugin     *plugin.Server
+	groupRegistry *group.Registry
+	peers         *peer.Client
+	sessions      *session.Service
+	plugin        *plugin.Server
 	// pluginCallers records the plugins that call the plugin endpoint.
-	pluginCallers *plugin.CallTracker
-	admin         *admin.Server
-	metrics       *prometheus.Registry
+	pluginCallers   *plugin.CallTracker
+	admin           *admin.Server
+	metricsRegistry *prometheus.Registry
 	// agentMetrics holds the metrics that agents have sent.
 	agentMetrics *agentmetrics.Store
 
@@ -98,7 +98,7 @@ type Bridge struct {
 // New validates everything that does not need the database. It reads the key and secret files, and creates missing ones
 // where that is allowed. It opens no connections and starts no goroutines.
 func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) {
-	b := &Bridge{cfg: cfg, log: log, version: version, startedAt: time.Now(), metrics: prometheus.NewRegistry()}
+	b := &Bridge{cfg: cfg, log: log, version: version, startedAt: time.Now(), metricsRegistry: prometheus.NewRegistry()}
 	b.policies = reload.NewPolicies(cfg)
 	var err error
 	if b.keyring, err = identity.ReadKeyring(cfg.KeyFile); err != nil {
@@ -124,15 +124,15 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 
 // build creates the components in dependency order.
 func (b *Bridge) build() (err error) {
-	b.agentMetrics = agentmetrics.New(b.metrics)
+	b.agentMetrics = agentmetrics.New(b.metricsRegistry)
 	b.pluginCallers = plugin.NewCallTracker()
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
 	b.registry = b.newRegistry()
-	b.dynamic = b.newDynamic()
-	b.rejected = rejected.New(b.store, b.cfg.Name, b.log)
+	b.dynamicAccounts = b.newDynamicAccountService()
+	b.rejectionTracker = rejected.New(b.store, b.cfg.Name, b.log)
 	b.scanner = scan.New(b.scanOptions())
-	if b.trust, err = trust.New(b.cfg, b.keyring, b.store, b.log, b.metrics); err != nil {
+	if b.trust, err = trust.New(b.cfg, b.keyring, b.store, b.log, b.metricsRegistry); err != nil {
 		return err
 	}
 	if err = b.buildOperations(); err != nil {
@@ -145,7 +145,7 @@ func (b *Bridge) build() (err error) {
 	}, b.log)
 	b.buildGroups()
 	b.buildMonitoring()
-	if b.plugin, err = b.newPlugin(); err != nil {
+	if b.plugin, err = b.newPluginServer(); err != nil {
 		return err
 	}
 	if b.admin, err = b.newAdmin(); err != nil {

@@ -8,24 +8,24 @@ import (
 )
 
 // newPlugin creates the server that Clouddriver's plugin calls.
-func (b *Bridge) newPlugin() (*plugin.Server, error) {
+func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,
 		SecretFile: b.cfg.Plugin.SecretFile,
-		Remote:     b.pluginRemote(),
+		Remote:     b.pluginRemoteAuth(),
 		Accounts:   b.groups,
 		Runner:     b.groupRunner(),
 		Groups:     b.groups,
 		Scanner:    b.scanner,
 		Callers:    b.pluginCallers,
 		Status:     b.monitor.PluginStatus,
-		Metrics:    b.metrics,
+		Metrics:    b.metricsRegistry,
 		Log:        b.log,
 	})
 }
 
 // pluginRemote returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
-func (b *Bridge) pluginRemote() *plugin.RemoteAuth {
+func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 	if !b.cfg.Plugin.MutualTLS {
 		return nil
 	}

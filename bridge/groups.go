@@ -10,17 +10,17 @@ import (
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.circuitBreaker = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
-	b.groupSpecs = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
+	b.circuitBreaker = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
+	b.groupRegistry = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
 	b.groups = b.newGroups()
 }
 
 // newGroups creates the group layer between Clouddriver and the accounts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Accounts:       catalog.New(b.registry, b.policies.Account, b.dynamic),
+		Accounts:       catalog.New(b.registry, b.policies.Account, b.dynamicAccounts),
 		Runner:         b.runner,
-		Specs:          b.groupSpecs.All,
+		Specs:          b.groupRegistry.All,
 		Breaker:        b.circuitBreaker,
 		Journal:        b.store,
 		DesiredState:   b.store,
@@ -34,7 +34,7 @@ func (b *Bridge) newGroups() *group.Groups {
 			return slices.Compact(processes)
 		},
 		Bridge:  b.cfg.Name,
-		Metrics: b.metrics,
+		Metrics: b.metricsRegistry,
 		Log:     b.log,
 	})
 }

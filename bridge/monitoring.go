@@ -7,7 +7,7 @@ import (
 
 // buildMonitoring creates the metrics endpoint and the monitor of readiness and problems.
 func (b *Bridge) buildMonitoring() {
-	b.metricsServer = metrics.NewServer(b.cfg.Metrics.Address, b.metrics, b.agentMetrics, b.log)
+	b.metricsServer = metrics.NewServer(b.cfg.Metrics.Address, b.metricsRegistry, b.agentMetrics, b.log)
 	b.monitor = status.NewMonitor(status.Options{
 		Config:        b.cfg,
 		Version:       b.version,
@@ -27,7 +27,7 @@ func (b *Bridge) buildMonitoring() {
 
 // registerMetrics registers the collectors that span several components.
 func (b *Bridge) registerMetrics() {
-	metrics.Register(b.metrics, metrics.Sources{
+	metrics.Register(b.metricsRegistry, metrics.Sources{
 		Config:        b.cfg,
 		Version:       b.version,
 		Ready:         b.monitor.Ready,
@@ -35,7 +35,7 @@ func (b *Bridge) registerMetrics() {
 		ConfigInvalid: b.configWatcher.IsInvalid,
 		Rejected:      b.rejectedAccounts,
 		Registry:      b.registry,
-		Dynamic:       b.dynamic,
+		Dynamic:       b.dynamicAccounts,
 		Scan:          b.scanner,
 		Sessions:      b.sessions,
 		AgentMetrics:  b.agentMetrics,

@@ -16,7 +16,7 @@ func (b *Bridge) buildOperations() error {
 		History:          b.history,
 		IsDistributed:    b.modes.IsDistributed,
 		CheckFreeze:      b.freezes.Check,
-		Metrics:          b.metrics,
+		Metrics:          b.metricsRegistry,
 		Log:              b.log,
 	})
 	if err != nil {

@@ -33,7 +33,7 @@ const (
 // serve runs the components that need the database. It drains when serveCtx ends, and stops immediately when runCtx
 // ends. drainPlugin stops the plugin endpoint, and returns after all accepted operations have a response.
 func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) error {
-	authority, err := b.prepare(serveCtx)
+	authority, err := b.initFromDatabase(serveCtx)
 	if serveCtx.Err() != nil {
 		return nil
 	}
@@ -61,8 +61,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 		})
 		group.Go(func() error { return syncer.Run(componentCtx) })
 	}
-	group.Go(func() error { return b.dynamic.Run(componentCtx) })
-	group.Go(func() error { return b.rejected.Run(componentCtx) })
+	group.Go(func() error { return b.dynamicAccounts.Run(componentCtx) })
+	group.Go(func() error { return b.rejectionTracker.Run(componentCtx) })
 	group.Go(func() error { return b.scanner.Run(componentCtx) })
 	group.Go(func() error { return b.trust.Tokens().Run(componentCtx) })
 	group.Go(func() error { return b.history.Run(componentCtx) })
@@ -72,7 +72,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.circuitBreaker.Run(componentCtx) })
 	group.Go(func() error { return b.groups.RunCleanup(componentCtx) })
 	group.Go(func() error {
-		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupSpecs.Refresh)
+		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupRegistry.Refresh)
 	})
 	group.Go(func() error { return b.runner.Router.RunTimers(componentCtx) })
 	group.Go(func() error { return b.peers.Run(componentCtx) })
@@ -96,7 +96,7 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 
 // prepare waits for the database, migrates Fairlead's tables, and loads or creates the CA. It also loads the freezes
 // and groups. No account is known until prepare returns, so no operation can bypass a freeze.
-func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
+func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, error) {
 	for {
 		if err := b.store.MigrateWithRetry(ctx); err != nil {
 			return nil, err
@@ -106,7 +106,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 			err = b.freezes.Refresh(ctx)
 		}
 		if err == nil {
-			err = b.groupSpecs.Refresh(ctx) // A complete list of accounts must include the stored groups.
+			err = b.groupRegistry.Refresh(ctx) // A complete list of accounts must include the stored groups.
 		}
 		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())
@@ -133,7 +133,7 @@ func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
 		}
 		return fmt.Errorf("agents.address: %w", err)
 	}
-	server := grpc.NewServer(b.grpcOptions()...)
+	server := grpc.NewServer(b.agentServerOptions()...)
 	b.sessions.Register(server)
 	if b.cfg.Agents.Plaintext {
 		b.log.Warn("agents.plaintext is set: tokens and manifests cross the network unencrypted unless a proxy encrypts them", "address", listener.Addr().String())
@@ -165,7 +165,7 @@ func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
 // agentWindowBytes matches the flow control window of the link protocol (link.BridgeConfig).
 const agentWindowBytes = 8 << 20
 
-func (b *Bridge) grpcOptions() []grpc.ServerOption {
+func (b *Bridge) agentServerOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		// Accept the largest frame that an agent sends. One frame declares all of an agent's accounts.
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),

@@ -22,7 +22,7 @@ func (b *Bridge) newCache() *cache.Writer {
 		VerifyRate:      cmp.Or(b.cfg.Cache.VerifyRowsPerSecond, -1),
 		BridgeCount:     func() int { return len(b.directory.OtherBridges()) + 1 },
 		Log:             b.log,
-		Metrics:         b.metrics,
+		Metrics:         b.metricsRegistry,
 		Policy:          func(account string) *linkv1.CachePolicy { return b.policies.Account(account).Cache },
 	})
 }
@@ -39,8 +39,8 @@ func (b *Bridge) newSessions() *session.Service {
 		Fences:                 b.store,
 		Cache:                  b.cache,
 		Router:                 b.runner.Router,
-		Dynamic:                b.dynamic,
-		Rejected:               b.rejected,
+		Dynamic:                b.dynamicAccounts,
+		Rejected:               b.rejectionTracker,
 		MaxSessions:            b.cfg.Agents.MaximumSessions,
 		MaxSessionsPerIdentity: b.cfg.Agents.MaximumSessionsOfIdentity,
 		HeartbeatInterval:      b.cfg.Agents.Heartbeat,
@@ -49,7 +49,7 @@ func (b *Bridge) newSessions() *session.Service {
 		AgentMetrics:           b.agentMetrics,
 		MetricsInterval:        b.cfg.Metrics.Agents,
 		CheckInterval:          b.cfg.Cache.CheckInterval,
-		Metrics:                b.metrics,
+		Metrics:                b.metricsRegistry,
 		Log:                    b.log,
 	})
 }

@@ -47,19 +47,19 @@ type AgentCredentials struct {
 
 // Identify authenticates an agent. It returns ErrUnauthenticated, usually with a reason, for invalid credentials, and
 // ErrUnavailable if they cannot be verified right now.
-func (a *AgentAuthenticator) Identify(ctx context.Context, s AgentCredentials) (Identity, error) {
+func (a *AgentAuthenticator) Identify(ctx context.Context, creds AgentCredentials) (Identity, error) {
 	switch {
-	case LooksLikeJWT(s.Token):
+	case LooksLikeJWT(creds.Token):
 		if a.cfg.ServiceAccounts == nil {
 			return Identity{}, authErrorf(
 				"the agent presented a Kubernetes service account token, but this bridge has no rules for service account tokens; " +
 					"set agents.serviceAccounts, or give the agent an enrollment token")
 		}
-		return a.cfg.ServiceAccounts.Identify(ctx, s.Token)
-	case s.Token != "":
-		return a.cfg.Tokens.Authenticate(ctx, s.Token)
-	case len(s.Certificates) > 0:
-		return a.identifyByCertificate(ctx, s.Certificates, time.Now())
+		return a.cfg.ServiceAccounts.Identify(ctx, creds.Token)
+	case creds.Token != "":
+		return a.cfg.Tokens.Authenticate(ctx, creds.Token)
+	case len(creds.Certificates) > 0:
+		return a.identifyByCertificate(ctx, creds.Certificates, time.Now())
 	}
 	return Identity{}, ErrUnauthenticated
 }
@@ -75,15 +75,15 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 	now time.Time) (Identity, error) {
 	leaf := chain[0]
 	if authority := a.cfg.Authority(); authority != nil {
-		tokenID, err := authority.verifyClient(leaf, agentURIHost, now)
+		tokenID, err := authority.verifyClientCertificate(leaf, agentURIHost, now)
 		if err == nil {
 			id, err := a.cfg.Tokens.AgentIdentity(ctx, tokenID)
 			id.Name = "certificate of token " + tokenID
 			return id, err
 		}
-		if !errors.Is(err, errForeignIssuer) {
+		if !errors.Is(err, errNotIssuedByBuiltinCA) {
 			return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now,
-				agentHints))
+				agentCertificateHints))
 		}
 	}
 	if a.cfg.ExternalCAs == nil {
@@ -93,7 +93,8 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 			FormatDN(leaf.RawSubject), FormatDN(leaf.RawIssuer))
 	}
 	if err := a.cfg.ExternalCAs.verify(chain, now); err != nil {
-		return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now, agentHints))
+		return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now,
+			agentCertificateHints))
 	}
 	patterns := accountPatternsFor(a.cfg.Certificates, leaf)
 	if len(patterns) == 0 {
@@ -107,7 +108,7 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 		Patterns:     patterns,
 		RulesSetting: "agents.certificates",
 		Until:        leaf.NotAfter,
-		Recheck:      a.cfg.ExternalCAs.newRecheck(chain, now, agentHints),
+		Recheck:      a.cfg.ExternalCAs.newRevalidator(chain, now, agentCertificateHints),
 	}, nil
 }
 
@@ -130,9 +131,9 @@ func certificateQualifiers(c *x509.Certificate) []string {
 type certificateHints struct{ caSetting, replaceAdvice string }
 
 var (
-	agentHints = certificateHints{caSetting: "agents.tls.clientCaFile",
+	agentCertificateHints = certificateHints{caSetting: "agents.tls.clientCaFile",
 		replaceAdvice: "give the agent another certificate (clouddriver.tls.clientCertFile)"}
-	pluginHints = certificateHints{caSetting: "plugin.tls.clientCaFile",
+	pluginCertificateHints = certificateHints{caSetting: "plugin.tls.clientCaFile",
 		replaceAdvice: `give the plugin another certificate (create one with "fairlead plugin certificate" and set certificateFile)`}
 )
 

@@ -38,7 +38,7 @@ type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 	// inactive holds the next CA and the previous CAs during a rotation.
-	inactive []inactiveCA
+	inactiveCAs []inactiveCA
 }
 
 // LoadOrCreateAuthority loads the CA, and creates it if none exists. If several bridges create one concurrently, all of
@@ -149,7 +149,7 @@ func (a *Authority) Pin() string { return proof.Pin(a.certificate) }
 // agents pin.
 func (a *Authority) ServerCertificate(names []string) func() (*tls.Certificate, error) {
 	server := &renewingCertificate{issue: func(now time.Time) (*tls.Certificate, error) {
-		return a.issueServer(names, now)
+		return a.issueServerCertificate(names, now)
 	}}
 	return func() (*tls.Certificate, error) { return server.get(time.Now()) }
 }
@@ -188,7 +188,7 @@ func (s *renewingCertificate) get(now time.Time) (*tls.Certificate, error) {
 	return created, nil
 }
 
-func (a *Authority) issueServer(names []string, now time.Time) (*tls.Certificate, error) {
+func (a *Authority) issueServerCertificate(names []string, now time.Time) (*tls.Certificate, error) {
 	template := &x509.Certificate{NotAfter: now.Add(serverCertificateTTL),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, name := range names {
@@ -198,11 +198,11 @@ func (a *Authority) issueServer(names []string, now time.Time) (*tls.Certificate
 			template.DNSNames = append(template.DNSNames, name)
 		}
 	}
-	return a.issue(template, now)
+	return a.issueBridgeCertificate(template, now)
 }
 
 // issue generates a key and a certificate for a bridge. The template provides the names, key usage and expiry.
-func (a *Authority) issue(template *x509.Certificate, now time.Time) (*tls.Certificate, error) {
+func (a *Authority) issueBridgeCertificate(template *x509.Certificate, now time.Time) (*tls.Certificate, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err

@@ -33,10 +33,10 @@ const (
 )
 
 const (
-	stateHeader, sinceHeader = "Fairlead-State", "Fairlead-Since"
-	stateNext, statePrevious = "next", "former"
+	pemStateHeader, pemSinceHeader = "Fairlead-State", "Fairlead-Since"
+	caStateNext, caStatePrevious   = "next", "former"
 	// propagationDelay is the time within which all bridges load a change to the CA.
-	propagationDelay = 30 * time.Second
+	caPropagationDelay = 30 * time.Second
 )
 
 // inactiveCA is a next or previous CA, which is trusted but does not sign.
@@ -50,13 +50,13 @@ type inactiveCA struct {
 }
 
 // NextPin returns the pin of the next CA, or "" if there is none.
-func (a *Authority) NextPin() string { return strings.Join(a.pins(stateNext), "") }
+func (a *Authority) NextPin() string { return strings.Join(a.pinsInState(caStateNext), "") }
 
 // PreviousPins returns the pins of the previous CAs that are still trusted.
-func (a *Authority) PreviousPins() []string { return a.pins(statePrevious) }
+func (a *Authority) PreviousPins() []string { return a.pinsInState(caStatePrevious) }
 
-func (a *Authority) pins(state string) (pins []string) {
-	for _, r := range a.inactive {
+func (a *Authority) pinsInState(state string) (pins []string) {
+	for _, r := range a.inactiveCAs {
 		if r.state == state {
 			pins = append(pins, proof.Pin(r.certificate))
 		}
@@ -66,8 +66,8 @@ func (a *Authority) pins(state string) (pins []string) {
 
 // NextPEM returns the certificate of the next CA, or nil if there is none.
 func (a *Authority) NextPEM() []byte {
-	for _, r := range a.inactive {
-		if r.state == stateNext {
+	for _, r := range a.inactiveCAs {
+		if r.state == caStateNext {
 			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.certificate.Raw})
 		}
 	}
@@ -77,7 +77,7 @@ func (a *Authority) NextPEM() []byte {
 // trustedCertificates returns the certificates of the active, next and previous CAs.
 func (a *Authority) trustedCertificates() []*x509.Certificate {
 	all := []*x509.Certificate{a.certificate}
-	for _, r := range a.inactive {
+	for _, r := range a.inactiveCAs {
 		all = append(all, r.certificate)
 	}
 	return all
@@ -86,7 +86,7 @@ func (a *Authority) trustedCertificates() []*x509.Certificate {
 // Equal reports whether a and other have the same CAs in the same states.
 func (a *Authority) Equal(other *Authority) bool {
 	same := func(r, s inactiveCA) bool { return r.state == s.state && r.certificate.Equal(s.certificate) }
-	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.inactive, other.inactive, same)
+	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.inactiveCAs, other.inactiveCAs, same)
 }
 
 // parseAuthority parses the output of encode.
@@ -101,17 +101,17 @@ func parseAuthority(text []byte) (*Authority, error) {
 	}
 	a := &Authority{certificate: pair.Leaf, key: private}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		state := block.Headers[stateHeader]
+		state := block.Headers[pemStateHeader]
 		if state == "" {
 			continue
 		}
 		r := inactiveCA{state: state}
-		seconds, err := strconv.ParseInt(block.Headers[sinceHeader], 10, 64)
+		seconds, err := strconv.ParseInt(block.Headers[pemSinceHeader], 10, 64)
 		if err == nil {
 			r.since = time.Unix(seconds, 0)
 			r.certificate, err = x509.ParseCertificate(block.Bytes)
 		}
-		if err == nil && state == stateNext {
+		if err == nil && state == caStateNext {
 			if block, rest = pem.Decode(rest); block != nil {
 				r.key, err = parseSigningKey(block.Bytes)
 			}
@@ -119,7 +119,7 @@ func parseAuthority(text []byte) (*Authority, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot load CA (%s) from the database: %w", state, err)
 		}
-		a.inactive = append(a.inactive, r)
+		a.inactiveCAs = append(a.inactiveCAs, r)
 	}
 	return a, nil
 }
@@ -156,8 +156,8 @@ func (a *Authority) encode() ([]byte, error) {
 	if err := write(nil, a.certificate, a.key); err != nil {
 		return nil, err
 	}
-	for _, r := range a.inactive {
-		headers := map[string]string{stateHeader: r.state, sinceHeader: strconv.FormatInt(r.since.Unix(), 10)}
+	for _, r := range a.inactiveCAs {
+		headers := map[string]string{pemStateHeader: r.state, pemSinceHeader: strconv.FormatInt(r.since.Unix(), 10)}
 		if err := write(headers, r.certificate, r.key); err != nil {
 			return nil, err
 		}
@@ -167,12 +167,12 @@ func (a *Authority) encode() ([]byte, error) {
 
 // applyStep returns the authority that results from a rotation step. It returns ErrCARotationBlocked if a precondition
 // is not met.
-func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, error) {
+func (a *Authority) applyRotationStep(step RotationStep, now time.Time) (*Authority, error) {
 	next := &Authority{certificate: a.certificate, key: a.key}
 	var pending *inactiveCA
-	for i, r := range a.inactive {
-		if r.state == stateNext {
-			pending = &a.inactive[i]
+	for i, r := range a.inactiveCAs {
+		if r.state == caStateNext {
+			pending = &a.inactiveCAs[i]
 		}
 	}
 	switch step {
@@ -184,22 +184,22 @@ func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, err
 		if err != nil {
 			return nil, err
 		}
-		next.inactive = append(append(next.inactive, a.inactive...), inactiveCA{created.certificate, created.key,
-			stateNext, now})
+		next.inactiveCAs = append(append(next.inactiveCAs, a.inactiveCAs...), inactiveCA{created.certificate,
+			created.key, caStateNext, now})
 		return next, nil
 	case StepReplace:
 		switch {
 		case pending == nil:
 			return nil, fmt.Errorf(`%w: there is no next CA; run "fairlead ca generate" and give the new pin to every agent`, ErrCARotationBlocked)
-		case now.Sub(pending.since) < propagationDelay:
+		case now.Sub(pending.since) < caPropagationDelay:
 			return nil, fmt.Errorf(
 				"%w: some bridges may not have loaded the next CA; make sure that every agent has the new pin, and try again in 30 seconds", ErrCARotationBlocked)
 		}
 		next.certificate, next.key = pending.certificate, pending.key
-		next.inactive = []inactiveCA{{certificate: a.certificate, state: statePrevious, since: now}}
-		for _, r := range a.inactive {
-			if r.state == statePrevious {
-				next.inactive = append(next.inactive, r)
+		next.inactiveCAs = []inactiveCA{{certificate: a.certificate, state: caStatePrevious, since: now}}
+		for _, r := range a.inactiveCAs {
+			if r.state == caStatePrevious {
+				next.inactiveCAs = append(next.inactiveCAs, r)
 			}
 		}
 		return next, nil
@@ -208,9 +208,9 @@ func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, err
 			return nil, fmt.Errorf(`%w: the next CA is not active; run "fairlead ca activate" first`,
 				ErrCARotationBlocked)
 		}
-		for _, r := range a.inactive {
-			if r.state == stateNext {
-				next.inactive = append(next.inactive, r)
+		for _, r := range a.inactiveCAs {
+			if r.state == caStateNext {
+				next.inactiveCAs = append(next.inactiveCAs, r)
 			} else if remaining := agentCertificateTTL - now.Sub(r.since); remaining > 0 {
 				return nil, fmt.Errorf(
 					"%w: agent certificates from the previous CA may be valid for another %s; try again after that time (agents renew their certificates automatically)",
@@ -225,8 +225,8 @@ func (a *Authority) applyStep(step RotationStep, now time.Time) (*Authority, err
 // ActivatedAt returns when the active CA replaced a previous CA that is still trusted. It returns the zero time if
 // there is no such CA.
 func (a *Authority) ActivatedAt() (latest time.Time) {
-	for _, r := range a.inactive {
-		if r.state == statePrevious && r.since.After(latest) {
+	for _, r := range a.inactiveCAs {
+		if r.state == caStatePrevious && r.since.After(latest) {
 			latest = r.since
 		}
 	}
@@ -250,7 +250,7 @@ func RotateAuthority(ctx context.Context, secrets interface {
 	if err != nil {
 		return nil, err
 	}
-	next, err := current.applyStep(step, now)
+	next, err := current.applyRotationStep(step, now)
 	if err != nil || next == current {
 		return next, err
 	}

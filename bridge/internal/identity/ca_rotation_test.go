@@ -107,7 +107,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 			t.Error(err)
 		}
 		for _, c := range []*x509.Certificate{agent, newAgentCertificate(t, replaced, now)} {
-			if id, err := a.verifyClient(c, agentURIHost, now); err != nil || id != "token" {
+			if id, err := a.verifyClientCertificate(c, agentURIHost, now); err != nil || id != "token" {
 				t.Errorf("the certificate is that of %q, %v", id, err)
 			}
 		}
@@ -129,7 +129,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	if a, err := ReadAuthority(t.Context(), memorySecretStore{}, key); a != nil || err != nil {
 		t.Errorf("ReadAuthority created a CA for a missing row: %v", err)
 	}
-	if _, err := finished.verifyClient(agent, agentURIHost, now); !errors.Is(err, errForeignIssuer) ||
+	if _, err := finished.verifyClientCertificate(agent, agentURIHost, now); !errors.Is(err, errNotIssuedByBuiltinCA) ||
 		len(finished.PreviousPins()) > 0 {
 		t.Errorf("the previous CA is still trusted: %v", err)
 	}
@@ -141,7 +141,7 @@ func newAgentCertificate(t *testing.T, a *Authority, now time.Time) *x509.Certif
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := a.issueAgent("token", &key.PublicKey, now)
+	der, err := a.issueAgentCertificate("token", &key.PublicKey, now)
 	if err != nil {
 		t.Fatal(err)
 	}

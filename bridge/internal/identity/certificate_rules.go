@@ -26,7 +26,7 @@ type CertificateRule struct {
 	// "spiffe://prod.example/ns/*/sa/fairlead-agent".
 	DNS, URI []string
 
-	subject, issuer []dnFilter
+	subjectFilters, issuerFilters []dnFilter
 }
 
 // Compile validates the rule and compiles its regular expressions.
@@ -38,10 +38,10 @@ func (r *CertificateRule) Compile() error {
 		return errors.New("the rule does not specify which certificates to match; set at least one of subject, issuer, dns, uri")
 	}
 	var err error
-	if r.subject, err = compileFilters("subject", r.Subject); err != nil {
+	if r.subjectFilters, err = compileFilters("subject", r.Subject); err != nil {
 		return err
 	}
-	if r.issuer, err = compileFilters("issuer", r.Issuer); err != nil {
+	if r.issuerFilters, err = compileFilters("issuer", r.Issuer); err != nil {
 		return err
 	}
 	for _, p := range append(append([]string(nil), r.DNS...), r.URI...) {
@@ -73,7 +73,7 @@ func (r *CertificateRule) matches(c *x509.Certificate) bool {
 	for _, u := range c.URIs {
 		uris = append(uris, u.String())
 	}
-	return matchesAnyFilter(r.subject, c.RawSubject) && matchesAnyFilter(r.issuer, c.RawIssuer) &&
+	return matchesAnyFilter(r.subjectFilters, c.RawSubject) && matchesAnyFilter(r.issuerFilters, c.RawIssuer) &&
 		matchesAnyPattern(r.DNS, c.DNSNames) && matchesAnyPattern(r.URI, uris)
 }
 
@@ -104,7 +104,7 @@ func accountPatternsFor(rules []CertificateRule, c *x509.Certificate) (patterns 
 
 // attributeNames maps OIDs to the names in RFC 2253 §2.3. Java, and therefore the Armory Scale Agent, uses the same
 // names.
-var attributeNames = map[string]string{
+var dnAttributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C",
 	"2.5.4.9":                    "STREET",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
@@ -126,7 +126,7 @@ func formatDNWith(raw []byte, transform func(attribute, value string) string) st
 	for i := len(sequence) - 1; i >= 0; i-- {
 		var set []string
 		for _, a := range sequence[i] {
-			name, known := attributeNames[a.Type.String()]
+			name, known := dnAttributeNames[a.Type.String()]
 			value, isText := a.Value.(string)
 			if !known || !isText {
 				if !known {

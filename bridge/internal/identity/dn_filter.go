@@ -20,7 +20,7 @@ type dnFilter struct {
 }
 
 // wordPattern matches a possible attribute name.
-var wordPattern = regexp.MustCompile(`[A-Za-z]+`)
+var attributeNamePattern = regexp.MustCompile(`[A-Za-z]+`)
 
 func newDNFilter(e *regexp.Regexp) dnFilter {
 	f := dnFilter{Regexp: e}
@@ -29,8 +29,8 @@ func newDNFilter(e *regexp.Regexp) dnFilter {
 	}
 	ignoreCase := strings.Contains(e.String(), "(?i")
 	var attributes []string
-	for _, name := range slices.Sorted(maps.Values(attributeNames)) {
-		if slices.ContainsFunc(wordPattern.FindAllString(e.String(), -1), func(w string) bool {
+	for _, name := range slices.Sorted(maps.Values(dnAttributeNames)) {
+		if slices.ContainsFunc(attributeNamePattern.FindAllString(e.String(), -1), func(w string) bool {
 			return w == name || ignoreCase && strings.EqualFold(w, name)
 		}) {
 			attributes = append(attributes, name)

@@ -53,7 +53,7 @@ type EnrollResult struct {
 }
 
 // errNotPersistent rejects a limited-use token from an agent that would need to use it again after a restart.
-var errNotPersistent = errors.New(
+var errCertificateNotPersisted = errors.New(
 	"cannot enroll with a token that has limited uses, because the agent does not persist its certificate across restarts; " +
 		"set clouddriver.auth.certificateFile or certificateSecret, or use a token created without --uses")
 
@@ -84,7 +84,7 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 		return EnrollResult{}, err
 	}
 	now := time.Now()
-	der, err := authority.issueAgent(id.TokenID, request.PublicKey, now)
+	der, err := authority.issueAgentCertificate(id.TokenID, request.PublicKey, now)
 	if err != nil {
 		return EnrollResult{}, fmt.Errorf("cannot issue agent certificate: %w", err)
 	}
@@ -104,7 +104,7 @@ func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority 
 	if err != nil {
 		return Identity{}, authErrorf("cannot parse the certificate to renew: %v", err)
 	}
-	tokenID, err := authority.verifyClient(c, agentURIHost, c.NotBefore.Add(time.Second))
+	tokenID, err := authority.verifyClientCertificate(c, agentURIHost, c.NotBefore.Add(time.Second))
 	if err != nil {
 		return Identity{}, authErrorf("cannot verify the certificate to renew: %v", err)
 	}
@@ -143,13 +143,14 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 }
 
 // issueAgent issues a certificate for an agent's public key.
-func (a *Authority) issueAgent(tokenID string, key any, now time.Time) ([]byte, error) {
-	return a.issueClient(agentURIHost, tokenID, key, agentCertificateTTL, now)
+func (a *Authority) issueAgentCertificate(tokenID string, key any, now time.Time) ([]byte, error) {
+	return a.issueClientCertificate(agentURIHost, tokenID, key, agentCertificateTTL, now)
 }
 
 // issueClient issues a certificate for the public key of an agent or a plugin. Regardless of the request, the
 // certificate contains only the token ID. The token's permissions are looked up on each use.
-func (a *Authority) issueClient(kind, tokenID string, key any, ttl time.Duration, now time.Time) ([]byte, error) {
+func (a *Authority) issueClientCertificate(kind, tokenID string, key any, ttl time.Duration, now time.Time) ([]byte,
+	error) {
 	serial, err := newSerialNumber()
 	if err != nil {
 		return nil, err
@@ -167,15 +168,16 @@ func (a *Authority) issueClient(kind, tokenID string, key any, ttl time.Duration
 }
 
 // errForeignIssuer means that the built-in CA did not issue a certificate.
-var errForeignIssuer = errors.New("not issued by the built-in CA")
+var errNotIssuedByBuiltinCA = errors.New("not issued by the built-in CA")
 
 // verifyClient verifies a client certificate from the built-in CA and returns its token ID. The certificate must be of
 // the given kind, either agentURIHost or pluginURIHost.
-func (a *Authority) verifyClient(c *x509.Certificate, kind string, now time.Time) (tokenID string, err error) {
+func (a *Authority) verifyClientCertificate(c *x509.Certificate, kind string, now time.Time) (tokenID string,
+	err error) {
 	if !slices.ContainsFunc(a.trustedCertificates(), func(ca *x509.Certificate) bool {
 		return c.CheckSignatureFrom(ca) == nil
 	}) {
-		return "", errForeignIssuer
+		return "", errNotIssuedByBuiltinCA
 	}
 	if _, err := c.Verify(x509.VerifyOptions{
 		Roots:       a.certPool(),

@@ -52,7 +52,8 @@ func (g *ExternalCAs) checkRevocation(path []*x509.Certificate) error {
 
 // newRecheck returns a function that returns an error once a verified chain is no longer trusted. The function is cheap
 // while the CA and CRL files are unchanged. It ignores expiry, which Identity.Until covers.
-func (g *ExternalCAs) newRecheck(chain []*x509.Certificate, verifiedAt time.Time, hints certificateHints) func() error {
+func (g *ExternalCAs) newRevalidator(chain []*x509.Certificate, verifiedAt time.Time,
+	hints certificateHints) func() error {
 	type state struct {
 		cas   *x509.CertPool
 		lists any

@@ -111,7 +111,7 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 	rule := &ruleVerifier{TokenRule: r, discoveryLock: make(chan struct{}, 1)}
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		TLSHandshakeTimeout: fetchTimeout,
+		TLSHandshakeTimeout: issuerRequestTimeout,
 		IdleConnTimeout:     time.Minute,
 	}
 	if r.CAFile != "" {
@@ -126,9 +126,9 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
 	rule.client = &http.Client{
-		Transport: &rateLimitedTransport{limiter: rate.NewLimiter(fetchesPerSecond, fetchBurst),
+		Transport: &rateLimitedTransport{limiter: rate.NewLimiter(issuerRequestsPerSecond, issuerRequestBurst),
 			next: &bearerTransport{file: r.TokenFile, next: transport}},
-		Timeout: fetchTimeout,
+		Timeout: issuerRequestTimeout,
 		// Do not follow redirects, which would leak the bearer token.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -154,11 +154,11 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 }
 
 const (
-	fetchTimeout = 10 * time.Second
+	issuerRequestTimeout = 10 * time.Second
 	// discoveryRetryDelay is the delay before a failed discovery is retried.
 	discoveryRetryDelay = 5 * time.Second
 	// Every token whose signature matches no cached key triggers a fetch, because the issuer may have a new key.
-	fetchesPerSecond, fetchBurst = 1, 5
+	issuerRequestsPerSecond, issuerRequestBurst = 1, 5
 )
 
 // signingAlgorithms are the public-key algorithms that Kubernetes and identity providers use.

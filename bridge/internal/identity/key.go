@@ -35,9 +35,9 @@ type Keyring struct {
 	keys []encryptionKey
 	// retired holds the keys that were removed from the file. They can decrypt until the process exits, so that
 	// replacing the file by mistake does not lose data immediately.
-	retired []encryptionKey
+	retiredKeys []encryptionKey
 	// sharedID is the ID of the newest key that every bridge is known to have.
-	sharedID [keyIDBytes]byte
+	newestCommonKeyID [keyIDBytes]byte
 }
 
 // encryptionKey is one key from a key file.
@@ -58,7 +58,7 @@ func ReadKeyring(file string) (*Keyring, error) {
 	}
 	// Start with the oldest key, because other bridges may not have the newer keys yet. A bridge whose file no longer
 	// has the oldest key still has it in memory.
-	return &Keyring{file: file, keys: keys, sharedID: keys[0].id}, nil
+	return &Keyring{file: file, keys: keys, newestCommonKeyID: keys[0].id}, nil
 }
 
 func readKeys(file string) ([]encryptionKey, error) {
@@ -236,10 +236,10 @@ func (k *Keyring) reload() {
 		return
 	}
 	for _, loaded := range k.keys {
-		if !slices.ContainsFunc(slices.Concat(keys, k.retired), func(other encryptionKey) bool {
+		if !slices.ContainsFunc(slices.Concat(keys, k.retiredKeys), func(other encryptionKey) bool {
 			return other.id == loaded.id
 		}) {
-			k.retired = append(k.retired, loaded)
+			k.retiredKeys = append(k.retiredKeys, loaded)
 		}
 	}
 	k.keys = keys
@@ -257,12 +257,12 @@ var ErrWrongKey = errors.New("encrypted with a different key")
 
 // SelectSharedKey selects the newest key that all bridges have for encryption, so that every bridge can decrypt.
 // keyIDsByBridge is the result of RotationStore.KeyIDs.
-func (k *Keyring) SelectSharedKey(keyIDsByBridge map[string]string) {
+func (k *Keyring) SelectNewestCommonKey(keyIDsByBridge map[string]string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, key := range slices.Backward(k.keys) {
 		if len(bridgesWithoutKey(keyIDsByBridge, hex.EncodeToString(key.id[:]))) == 0 {
-			k.sharedID = key.id
+			k.newestCommonKeyID = key.id
 			return
 		}
 	}
@@ -282,7 +282,7 @@ func bridgesWithoutKey(keyIDsByBridge map[string]string, id string) (bridges []s
 // activeKey returns the key to encrypt with. The caller holds k.mu.
 func (k *Keyring) activeKey() encryptionKey {
 	for _, key := range k.keys {
-		if key.id == k.sharedID {
+		if key.id == k.newestCommonKeyID {
 			return key
 		}
 	}
@@ -320,7 +320,7 @@ func (k *Keyring) Decrypt(name string, ciphertext []byte) ([]byte, error) {
 
 // decryptLocked tries the keys in memory. The caller holds k.mu.
 func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) {
-	allKeys, keyID := slices.Concat(k.keys, k.retired), ""
+	allKeys, keyID := slices.Concat(k.keys, k.retiredKeys), ""
 	keys := allKeys
 	var rest []byte
 	switch {
@@ -353,7 +353,7 @@ func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) 
 }
 
 // isEncryptedWithNewest reports whether ciphertext was encrypted with the newest key.
-func (k *Keyring) isEncryptedWithNewest(ciphertext []byte) bool {
+func (k *Keyring) isEncryptedWithNewestKey(ciphertext []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	newest := k.keys[len(k.keys)-1].id

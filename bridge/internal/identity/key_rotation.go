@@ -46,10 +46,10 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 			"%w: key %s is missing on these bridges: %s. Copy the same key file to every bridge, and try again in 30 seconds",
 			ErrRotationBlocked, id, strings.Join(missing, ", "))
 	}
-	key.SelectSharedKey(keyIDsByBridge)
+	key.SelectNewestCommonKey(keyIDsByBridge)
 	var lost []string
 	err = s.ForEachEncrypted(ctx, func(name string, before []byte) error {
-		if key.isEncryptedWithNewest(before) {
+		if key.isEncryptedWithNewestKey(before) {
 			return nil
 		}
 		secret, err := key.Decrypt(name, before)

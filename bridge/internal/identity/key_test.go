@@ -40,7 +40,7 @@ func TestKeyring_UsesNewKeyOnceAllBridgesHaveIt(t *testing.T) {
 	}
 	allIDs := strings.Join(first.IDs(), ",") // IDs reloads the file.
 	assertDecryptable(first, "before the other bridge has the file")
-	first.SelectSharedKey(map[string]string{"one": allIDs, "two": oldID})
+	first.SelectNewestCommonKey(map[string]string{"one": allIDs, "two": oldID})
 	assertDecryptable(first, "after the other bridge reported its keys")
 	restarted, err := identity.ReadKeyring(file)
 	if err != nil {
@@ -55,7 +55,7 @@ func TestKeyring_UsesNewKeyOnceAllBridgesHaveIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	second.IDs()
-	first.SelectSharedKey(map[string]string{"one": allIDs, "two": allIDs})
+	first.SelectNewestCommonKey(map[string]string{"one": allIDs, "two": allIDs})
 	assertDecryptable(first, "both have it")
 	ciphertext, err := first.Encrypt("x", []byte("secret"))
 	if err != nil {

@@ -13,7 +13,7 @@ type KeyFileMonitor struct {
 	mu sync.Mutex
 	// unused holds the removed keys that the last scan found no use of. Every completed rotation leaves such a key, and
 	// it must not cause a scan on each call.
-	unused []encryptionKey
+	unusedRemovedKeys []encryptionKey
 }
 
 // MissingKeys returns the sorted IDs of the keys that encrypt stored data but can no longer be read from the key file.
@@ -21,7 +21,7 @@ func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s RotationStore, key *
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	removed := key.removedKeys()
-	if slices.EqualFunc(removed, m.unused, func(a, b encryptionKey) bool { return a.id == b.id }) {
+	if slices.EqualFunc(removed, m.unusedRemovedKeys, func(a, b encryptionKey) bool { return a.id == b.id }) {
 		return nil, nil
 	}
 	var missing []string
@@ -44,7 +44,7 @@ func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s RotationStore, key *
 	if err != nil && !errors.Is(err, errAllFound) {
 		return nil, err
 	}
-	m.unused = removed
+	m.unusedRemovedKeys = removed
 	slices.Sort(missing)
 	return missing, nil
 }
@@ -54,7 +54,7 @@ func (k *Keyring) removedKeys() (removed []encryptionKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	inFile, _ := readKeys(k.file)
-	for _, key := range slices.Concat(k.retired, k.keys) {
+	for _, key := range slices.Concat(k.retiredKeys, k.keys) {
 		hasSameID := func(other encryptionKey) bool { return other.id == key.id }
 		if !slices.ContainsFunc(slices.Concat(inFile, removed), hasSameID) {
 			removed = append(removed, key)

@@ -74,7 +74,7 @@ func (a *Authority) certPool() *x509.CertPool {
 
 func (a *Authority) peerCertificate(name string) *renewingCertificate {
 	return &renewingCertificate{issue: func(now time.Time) (*tls.Certificate, error) {
-		return a.issue(&x509.Certificate{
+		return a.issueBridgeCertificate(&x509.Certificate{
 			NotAfter:    now.Add(serverCertificateTTL),
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 			URIs:        []*url.URL{{Scheme: uriScheme, Host: peerURIHost, Path: "/" + name}},

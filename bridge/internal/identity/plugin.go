@@ -50,7 +50,7 @@ func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certif
 	leaf, now := chain[0], time.Now()
 	authority := p.Authority()
 	if authority != nil {
-		tokenID, err := authority.verifyClient(leaf, pluginURIHost, now)
+		tokenID, err := authority.verifyClientCertificate(leaf, pluginURIHost, now)
 		if err == nil {
 			id, err := p.Tokens.identityByID(ctx, tokenID, rolePlugin,
 				`the plugin certificate %s is no longer registered; create a new one with "fairlead plugin certificate"`)
@@ -60,9 +60,9 @@ func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certif
 			id.Name, id.Until = "plugin certificate "+tokenID, leaf.NotAfter
 			return id, err
 		}
-		if !errors.Is(err, errForeignIssuer) {
+		if !errors.Is(err, errNotIssuedByBuiltinCA) {
 			return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now,
-				pluginHints))
+				pluginCertificateHints))
 		}
 	}
 	if p.ExternalCAs == nil {
@@ -75,7 +75,8 @@ func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certif
 			FormatDN(leaf.RawSubject), FormatDN(leaf.RawIssuer))
 	}
 	if err := p.ExternalCAs.verify(chain, now); err != nil {
-		return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now, pluginHints))
+		return Identity{}, authErrorf("the client certificate %s", explainCertificateError(leaf, err, now,
+			pluginCertificateHints))
 	}
 	names := append([]string(nil), leaf.DNSNames...)
 	for _, u := range leaf.URIs {
@@ -89,7 +90,7 @@ func (p *PluginAuthenticator) Identify(ctx context.Context, chain []*x509.Certif
 	return Identity{
 		Name:    "certificate " + truncate.Bytes(FormatDN(leaf.RawSubject), 200),
 		Until:   leaf.NotAfter,
-		Recheck: p.ExternalCAs.newRecheck(chain, now, pluginHints),
+		Recheck: p.ExternalCAs.newRevalidator(chain, now, pluginCertificateHints),
 	}, nil
 }
 
@@ -124,11 +125,11 @@ func (p *PluginAuthenticator) Issue(ctx context.Context, csr []byte, ttl time.Du
 	if authority == nil {
 		return PluginCertificate{}, fmt.Errorf("%w: the bridge is still starting", ErrUnavailable)
 	}
-	id, _, err := p.Tokens.insert(ctx, TokenSpec{Role: rolePlugin, TTL: ttl, Description: description})
+	id, _, err := p.Tokens.generateAndStore(ctx, TokenSpec{Role: rolePlugin, TTL: ttl, Description: description})
 	if err != nil {
 		return PluginCertificate{}, err
 	}
-	der, err := authority.issueClient(pluginURIHost, id, request.PublicKey, ttl, time.Now())
+	der, err := authority.issueClientCertificate(pluginURIHost, id, request.PublicKey, ttl, time.Now())
 	if err != nil {
 		return PluginCertificate{}, fmt.Errorf("cannot issue plugin certificate: %w", err)
 	}

@@ -37,12 +37,12 @@ var (
 
 const (
 	// pollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
-	pollInterval = 3 * time.Second
+	tokenPollInterval = 3 * time.Second
 	// fullRefreshInterval is how often all tokens are reloaded even if no change was detected, in case a row was edited
 	// manually.
 	fullRefreshInterval = time.Minute
 	// Unknown tokens are looked up in the database, so a rate limit keeps guessing from overloading it.
-	lookupsPerSecond, lookupBurst = 20, 50
+	tokenLookupsPerSecond, tokenLookupBurst = 20, 50
 )
 
 // TokenStore persists tokens. It is implemented by store.Store.
@@ -124,10 +124,10 @@ type TokenManager struct {
 	log           *slog.Logger
 	lookupLimiter *rate.Limiter
 
-	mu     sync.Mutex
-	byHash map[[32]byte]*cachedToken
-	byID   map[string]*cachedToken
-	used   map[string]bool // The tokens used since the last poll.
+	mu              sync.Mutex
+	byHash          map[[32]byte]*cachedToken
+	byID            map[string]*cachedToken
+	recentlyUsedIDs map[string]bool // The tokens used since the last poll.
 }
 
 type cachedToken struct {
@@ -142,12 +142,12 @@ type cachedToken struct {
 // NewTokenManager returns a TokenManager for a store. Call Run to keep its cache up to date.
 func NewTokenManager(s TokenStore, log *slog.Logger) *TokenManager {
 	return &TokenManager{
-		store:         s,
-		log:           log,
-		lookupLimiter: rate.NewLimiter(lookupsPerSecond, lookupBurst),
-		byHash:        map[[32]byte]*cachedToken{},
-		byID:          map[string]*cachedToken{},
-		used:          map[string]bool{},
+		store:           s,
+		log:             log,
+		lookupLimiter:   rate.NewLimiter(tokenLookupsPerSecond, tokenLookupBurst),
+		byHash:          map[[32]byte]*cachedToken{},
+		byID:            map[string]*cachedToken{},
+		recentlyUsedIDs: map[string]bool{},
 	}
 }
 
@@ -165,26 +165,26 @@ type TokenSpec struct {
 }
 
 // Validate returns an error if the spec is invalid.
-func (n TokenSpec) Validate() error {
-	if n.Role == "" || n.Role == RoleAccountManager {
-		if err := glob.ValidateAccountPatterns(n.Patterns); err != nil {
+func (spec TokenSpec) Validate() error {
+	if spec.Role == "" || spec.Role == RoleAccountManager {
+		if err := glob.ValidateAccountPatterns(spec.Patterns); err != nil {
 			return err
 		}
-	} else if len(n.Patterns) > 0 {
-		return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", n.Role)
+	} else if len(spec.Patterns) > 0 {
+		return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", spec.Role)
 	}
 	switch {
-	case !n.Role.isValid() && n.Role != "":
-		return fmt.Errorf("role: invalid value %q: must be one of %s", n.Role, RoleNames)
-	case n.Role != "" && n.Uses != 0:
+	case !spec.Role.isValid() && spec.Role != "":
+		return fmt.Errorf("role: invalid value %q: must be one of %s", spec.Role, RoleNames)
+	case spec.Role != "" && spec.Uses != 0:
 		return errors.New("uses: applies only to enrollment tokens")
-	case n.Uses < 0 || n.Uses > maxTokenUses:
-		return fmt.Errorf("uses: the value %d must be between 1 and %d; omit it for unlimited uses", n.Uses,
+	case spec.Uses < 0 || spec.Uses > maxTokenUses:
+		return fmt.Errorf("uses: the value %d must be between 1 and %d; omit it for unlimited uses", spec.Uses,
 			maxTokenUses)
-	case n.TTL < 0:
-		return fmt.Errorf("ttl: invalid value %s: must not be negative; omit it for a token that never expires", n.TTL)
-	case len(n.Description) > maxDescriptionBytes:
-		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(n.Description),
+	case spec.TTL < 0:
+		return fmt.Errorf("ttl: invalid value %s: must not be negative; omit it for a token that never expires", spec.TTL)
+	case len(spec.Description) > maxDescriptionBytes:
+		return fmt.Errorf("description: too long (%d bytes, maximum %d)", len(spec.Description),
 			maxDescriptionBytes)
 	}
 	return nil
@@ -205,14 +205,14 @@ func (t *TokenManager) Create(ctx context.Context, patterns []string, ttl time.D
 }
 
 // CreateFromSpec creates a token. The secret is returned once and is never stored.
-func (t *TokenManager) CreateFromSpec(ctx context.Context, n TokenSpec) (id, secret string, err error) {
-	if err := n.Validate(); err != nil {
+func (t *TokenManager) CreateFromSpec(ctx context.Context, spec TokenSpec) (id, secret string, err error) {
+	if err := spec.Validate(); err != nil {
 		return "", "", err
 	}
-	return t.insert(ctx, n)
+	return t.generateAndStore(ctx, spec)
 }
 
-func (t *TokenManager) insert(ctx context.Context, n TokenSpec) (id, secret string, err error) {
+func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id, secret string, err error) {
 	var random [32]byte
 	var idBytes [6]byte
 	if _, err := rand.Read(random[:]); err != nil {
@@ -222,22 +222,22 @@ func (t *TokenManager) insert(ctx context.Context, n TokenSpec) (id, secret stri
 		return "", "", err
 	}
 	prefix := TokenPrefix
-	if n.Role != "" {
+	if spec.Role != "" {
 		prefix = UserTokenPrefix
 	}
 	id, secret = hex.EncodeToString(idBytes[:]), prefix+base64.RawURLEncoding.EncodeToString(random[:])
 	row := store.Token{
 		ID:          id,
 		Hash:        sha256.Sum256([]byte(secret)),
-		Patterns:    n.Patterns,
-		Description: n.Description,
-		MaxUses:     n.Uses,
-		Role:        string(n.Role),
+		Patterns:    spec.Patterns,
+		Description: spec.Description,
+		MaxUses:     spec.Uses,
+		Role:        string(spec.Role),
 	}
 	if row.Patterns == nil {
 		row.Patterns = []string{}
 	}
-	if err := t.store.PutToken(ctx, row, n.TTL.Milliseconds()); err != nil {
+	if err := t.store.PutToken(ctx, row, spec.TTL.Milliseconds()); err != nil {
 		return "", "", err
 	}
 	return id, secret, nil
@@ -293,7 +293,7 @@ func (t *TokenManager) Redeem(ctx context.Context, secret string, key [32]byte, 
 		return t.toIdentity(found)
 	}
 	if !persistent {
-		return Identity{}, &AuthError{Reason: errNotPersistent.Error()}
+		return Identity{}, &AuthError{Reason: errCertificateNotPersisted.Error()}
 	}
 	result, err := t.store.RedeemToken(ctx, found.ID, key, truncate.Bytes(agent, 255))
 	if err != nil {
@@ -316,7 +316,7 @@ func (t *TokenManager) AgentIdentity(ctx context.Context, id string) (Identity, 
 // error for an unknown ID.
 func (t *TokenManager) identityByID(ctx context.Context, id string, role Role, notFoundFormat string) (Identity,
 	error) {
-	cached, isCached := t.snapshot(func() *cachedToken { return t.byID[id] })
+	cached, isCached := t.copyCachedToken(func() *cachedToken { return t.byID[id] })
 	if !isCached {
 		if !t.lookupLimiter.Allow() {
 			return Identity{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
@@ -342,7 +342,7 @@ func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) 
 		return cachedToken{}, ErrUnauthenticated
 	}
 	hash := sha256.Sum256([]byte(secret))
-	cached, isCached := t.snapshot(func() *cachedToken { return t.byHash[hash] })
+	cached, isCached := t.copyCachedToken(func() *cachedToken { return t.byHash[hash] })
 	if !isCached {
 		if !t.lookupLimiter.Allow() {
 			return cachedToken{}, fmt.Errorf("%w: too many attempts with unknown tokens", ErrUnavailable)
@@ -363,7 +363,7 @@ func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) 
 }
 
 // snapshot calls lookup under the lock and returns a copy of the token that it finds.
-func (t *TokenManager) snapshot(lookup func() *cachedToken) (cachedToken, bool) {
+func (t *TokenManager) copyCachedToken(lookup func() *cachedToken) (cachedToken, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if k := lookup(); k != nil {
@@ -383,7 +383,7 @@ func (t *TokenManager) toIdentity(k cachedToken) (Identity, error) {
 		return Identity{}, ErrUnauthenticated // The token's row was deleted.
 	}
 	t.mu.Lock()
-	t.used[k.ID] = true
+	t.recentlyUsedIDs[k.ID] = true
 	t.mu.Unlock()
 	return Identity{Name: "token " + k.ID, TokenID: k.ID, Patterns: k.Patterns, Role: Role(k.Role), Done: k.done}, nil
 }
@@ -403,9 +403,9 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 			k.expiresAt = now.Add(time.Duration(found.RemainingMillis) * time.Millisecond)
 		}
 	}
-	t.invalidateEnded(now)
-	if n := len(list); n > 0 {
-		last = *t.byHash[list[n-1].Hash]
+	t.invalidateRevokedAndExpired(now)
+	if count := len(list); count > 0 {
+		last = *t.byHash[list[count-1].Hash]
 	}
 	return last
 }
@@ -417,7 +417,7 @@ func (k cachedToken) isExpired(now time.Time) bool {
 }
 
 // invalidateEnded invalidates the tokens that are revoked or expired. The caller holds t.mu.
-func (t *TokenManager) invalidateEnded(now time.Time) {
+func (t *TokenManager) invalidateRevokedAndExpired(now time.Time) {
 	for _, k := range t.byHash {
 		if !k.invalidated && (k.RevokedAt != 0 || k.isExpired(now)) {
 			k.invalidated = true

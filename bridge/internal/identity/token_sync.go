@@ -15,13 +15,13 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 		return err
 	}
 	t.updateCache(list, time.Now())
-	t.dropDeleted(list, start)
+	t.evictDeletedTokens(list, start)
 	return nil
 }
 
 // dropDeleted invalidates the cached tokens whose rows were deleted. Such a token is missing from list, although it was
 // loaded before the list was requested at start.
-func (t *TokenManager) dropDeleted(list []store.Token, start time.Time) {
+func (t *TokenManager) evictDeletedTokens(list []store.Token, start time.Time) {
 	exists := make(map[[32]byte]bool, len(list))
 	for _, k := range list {
 		exists[k.Hash] = true
@@ -43,7 +43,7 @@ func (t *TokenManager) dropDeleted(list []store.Token, start time.Time) {
 
 // Run polls for token changes by other bridges and records token usage, until ctx is canceled.
 func (t *TokenManager) Run(ctx context.Context) error {
-	ticker := time.NewTicker(pollInterval)
+	ticker := time.NewTicker(tokenPollInterval)
 	defer ticker.Stop()
 	var last pollState
 	for {
@@ -51,7 +51,7 @@ func (t *TokenManager) Run(ctx context.Context) error {
 			t.log.Debug("failed to read tokens", "error", err)
 			// Tokens must expire even while the database is unavailable.
 			t.mu.Lock()
-			t.invalidateEnded(time.Now())
+			t.invalidateRevokedAndExpired(time.Now())
 			t.mu.Unlock()
 		}
 		select {
@@ -64,7 +64,7 @@ func (t *TokenManager) Run(ctx context.Context) error {
 
 // pollState records the version of the token table at the last full refresh.
 type pollState struct {
-	version     string
+	digest      string
 	refreshedAt time.Time
 }
 
@@ -73,19 +73,19 @@ func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
 	if err != nil {
 		return err
 	}
-	if now := time.Now(); state != last.version || now.Sub(last.refreshedAt) >= fullRefreshInterval {
+	if now := time.Now(); state != last.digest || now.Sub(last.refreshedAt) >= fullRefreshInterval {
 		if err := t.refresh(ctx); err != nil {
 			return err
 		}
 		*last = pollState{state, now}
 	}
 	t.mu.Lock()
-	t.invalidateEnded(time.Now())
-	ids := make([]string, 0, len(t.used))
-	for id := range t.used {
+	t.invalidateRevokedAndExpired(time.Now())
+	ids := make([]string, 0, len(t.recentlyUsedIDs))
+	for id := range t.recentlyUsedIDs {
 		ids = append(ids, id)
 	}
-	clear(t.used)
+	clear(t.recentlyUsedIDs)
 	t.mu.Unlock()
 	return t.store.TouchTokens(ctx, ids)
 }

@@ -47,7 +47,7 @@ type Monitor struct {
 	// databaseOutage is nil while the database is available.
 	databaseOutage atomic.Pointer[outage]
 	// hasTemplates is set when Clouddriver's template tables exist.
-	hasTemplates atomic.Bool
+	hasTemplateTables atomic.Bool
 }
 
 // NewMonitor returns the monitor of a bridge that has not started yet.
@@ -69,7 +69,7 @@ const (
 	pingTimeout  = 3 * time.Second
 	// templatesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template tables
 	// as missing.
-	templatesGracePeriod = 5 * time.Second
+	templateTablesGracePeriod = 5 * time.Second
 )
 
 // WatchDatabase pings the database periodically and records outages, until ctx ends.
@@ -115,7 +115,7 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 func (m *Monitor) AwaitTemplates(ctx context.Context) error {
 	// WaitForTemplates fails only when ctx ends.
 	if m.opts.Store.WaitForTemplates(ctx) == nil {
-		m.hasTemplates.Store(true)
+		m.hasTemplateTables.Store(true)
 	}
 	return nil
 }

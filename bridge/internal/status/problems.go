@@ -16,8 +16,8 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if o := m.databaseOutage.Load(); o != nil {
 		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
-	} else if m.opts.Trust.HasAuthority() && !m.hasTemplates.Load() &&
-		time.Since(m.opts.Started) > templatesGracePeriod {
+	} else if m.opts.Trust.HasAuthority() && !m.hasTemplateTables.Load() &&
+		time.Since(m.opts.Started) > templateTablesGracePeriod {
 		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
 			"check that Clouddriver has started with sql.cache.enabled")
 	}

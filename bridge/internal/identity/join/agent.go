@@ -28,18 +28,18 @@ import (
 
 // The RBAC levels.
 const (
-	levelView   = "view"
-	levelDeploy = "deploy"
-	levelAdmin  = "admin"
+	rbacView   = "view"
+	rbacDeploy = "deploy"
+	rbacAdmin  = "admin"
 )
 
 // RBACLevels lists the RBAC levels, from least to most privileged.
-var RBACLevels = []string{levelView, levelDeploy, levelAdmin}
+var RBACLevels = []string{rbacView, rbacDeploy, rbacAdmin}
 
 // The defaults of the CLI and the console.
 const (
 	DefaultNamespace = "fairlead"
-	DefaultRBAC      = levelDeploy
+	DefaultRBAC      = rbacDeploy
 )
 
 // Agent describes the agent to install.

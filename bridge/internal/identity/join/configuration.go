@@ -12,7 +12,7 @@ import (
 // one line, so no value can change its type or end a here-document.
 
 // configuration returns fairlead-agent.yml.
-func (p *Plan) configuration() string {
+func (p *Plan) renderAgentConfig() string {
 	proxied := ""
 	if p.Proxied {
 		proxied = ", proxied: true"
@@ -26,11 +26,11 @@ kubernetes:
     - name: %q
       serviceAccount: true
 %sprometheus: {enabled: true}
-`, p.Address, p.Pin, proxied, p.Account, p.accountSettings("      "))
+`, p.Address, p.Pin, proxied, p.Account, p.renderAccountSettings("      "))
 }
 
 // accountSettings returns the account's labels and permissions as indented lines of YAML.
-func (p *Plan) accountSettings(indent string) string {
+func (p *Plan) renderAccountSettings(indent string) string {
 	var text strings.Builder
 	if len(p.Labels) > 0 {
 		text.WriteString(indent + "labels:\n")
@@ -42,15 +42,15 @@ func (p *Plan) accountSettings(indent string) string {
 		text.WriteString(indent + "permissions:\n")
 	}
 	if len(p.Read) > 0 {
-		fmt.Fprintf(&text, "%s  READ: %s\n", indent, roleList(p.Read))
+		fmt.Fprintf(&text, "%s  READ: %s\n", indent, formatRoleList(p.Read))
 	}
 	if len(p.Write) > 0 {
-		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, roleList(p.Write))
+		fmt.Fprintf(&text, "%s  WRITE: %s\n", indent, formatRoleList(p.Write))
 	}
 	return text.String()
 }
 
-func roleList(roles []string) string {
+func formatRoleList(roles []string) string {
 	quoted := make([]string, len(roles))
 	for i, role := range roles {
 		quoted[i] = strconv.Quote(strings.TrimSpace(role))

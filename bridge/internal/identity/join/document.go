@@ -15,14 +15,14 @@ import (
 
 // document is a YAML resource that keeps its key order and comments when it is edited. The first failed edit is
 // reported by encode.
-type document struct {
+type yamlDocument struct {
 	root *yaml.Node
 	err  error
 }
 
 // parse reads a stream of YAML documents.
-func parse(content []byte) ([]*document, error) {
-	var documents []*document
+func parseDocuments(content []byte) ([]*yamlDocument, error) {
+	var documents []*yamlDocument
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	for {
 		var node yaml.Node
@@ -31,19 +31,19 @@ func parse(content []byte) ([]*document, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		documents = append(documents, &document{root: node.Content[0]})
+		documents = append(documents, &yamlDocument{root: node.Content[0]})
 	}
 }
 
 // load reads embedded files below agent/deploy/kustomize, and returns their resources by kind.
-func load(files ...string) (map[string]*document, error) {
-	byKind := map[string]*document{}
+func loadEmbeddedResources(files ...string) (map[string]*yamlDocument, error) {
+	byKind := map[string]*yamlDocument{}
 	for _, file := range files {
 		content, err := deploy.Manifests.ReadFile("kustomize/" + file)
 		if err != nil {
 			return nil, err
 		}
-		documents, err := parse(content)
+		documents, err := parseDocuments(content)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
@@ -55,10 +55,10 @@ func load(files ...string) (map[string]*document, error) {
 }
 
 // find returns the node at a path such as "spec/containers/agent". List items are selected by their name field.
-func (d *document) find(path string) *yaml.Node {
+func (d *yamlDocument) find(path string) *yaml.Node {
 	node := d.root
 	for step := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' }) {
-		if node = child(node, step); node == nil {
+		if node = findChild(node, step); node == nil {
 			d.err = errors.Join(d.err, fmt.Errorf("the embedded manifest has no field %s", path))
 			return &yaml.Node{}
 		}
@@ -66,10 +66,10 @@ func (d *document) find(path string) *yaml.Node {
 	return node
 }
 
-func child(parent *yaml.Node, name string) *yaml.Node {
+func findChild(parent *yaml.Node, name string) *yaml.Node {
 	if parent.Kind == yaml.SequenceNode {
 		for _, item := range parent.Content {
-			if itemName := child(item, "name"); itemName != nil && itemName.Value == name {
+			if itemName := findChild(item, "name"); itemName != nil && itemName.Value == name {
 				return item
 			}
 		}
@@ -89,7 +89,7 @@ func keyIndex(mapping *yaml.Node, key string) int {
 }
 
 // set adds or replaces a key in the mapping at a path.
-func (d *document) set(path, key string, value any) {
+func (d *yamlDocument) set(path, key string, value any) {
 	mapping, node := d.find(path), &yaml.Node{}
 	d.err = errors.Join(d.err, node.Encode(value))
 	if i := keyIndex(mapping, key); i >= 0 {
@@ -100,7 +100,7 @@ func (d *document) set(path, key string, value any) {
 }
 
 // remove deletes keys from the mapping at a path.
-func (d *document) remove(path string, keys ...string) {
+func (d *yamlDocument) remove(path string, keys ...string) {
 	mapping := d.find(path)
 	for _, key := range keys {
 		if i := keyIndex(mapping, key); i >= 0 {
@@ -110,7 +110,7 @@ func (d *document) remove(path string, keys ...string) {
 }
 
 // encode returns the documents as one YAML stream.
-func encode(documents ...*document) (string, error) {
+func encodeDocuments(documents ...*yamlDocument) (string, error) {
 	var text strings.Builder
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)

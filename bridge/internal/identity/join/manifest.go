@@ -12,27 +12,27 @@ import (
 const tokenIDAnnotation = "fairlead.io/token-id"
 
 // exportHeader takes the namespace and the agent's label selector.
-const exportHeader = `# Do not run "kubectl delete -f" on this file. That deletes the whole namespace,
+const manifestHeaderFormat = `# Do not run "kubectl delete -f" on this file. That deletes the whole namespace,
 # including other agents. To delete only this agent, run:
 #   kubectl -n %s delete deployment,configmap,secret,serviceaccount,clusterrole,clusterrolebinding \
 #     -l %s
 `
 
 // export returns the manifest with resources that are named and labeled after the account.
-func (in *Installation) export() (string, error) {
-	n := in.accountNames()
-	manifest, err := in.manifest(n)
+func (in *Installation) renderAccountManifest() (string, error) {
+	n := in.accountResourceNames()
+	manifest, err := in.renderManifest(n)
 	if err != nil {
 		return "", err
 	}
-	selector := nameLabel + "=" + n.agent + "," + namespaceLabel + "=" + in.Namespace
-	return fmt.Sprintf(exportHeader, in.Namespace, selector) + manifest, nil
+	selector := nameLabel + "=" + n.agentName + "," + namespaceLabel + "=" + in.Namespace
+	return fmt.Sprintf(manifestHeaderFormat, in.Namespace, selector) + manifest, nil
 }
 
 // addLabels adds the agent's labels to a resource.
-func (n resourceNames) addLabels(d *document) {
+func (n resourceNames) addLabels(d *yamlDocument) {
 	for _, key := range slices.Sorted(maps.Keys(n.labels)) {
-		if child(d.find("metadata"), "labels") == nil {
+		if findChild(d.find("metadata"), "labels") == nil {
 			d.set("metadata", "labels", map[string]string{key: n.labels[key]})
 		}
 		d.set("metadata/labels", key, n.labels[key])
@@ -40,7 +40,7 @@ func (n resourceNames) addLabels(d *document) {
 }
 
 // metadata returns the metadata of a namespaced resource as one line of YAML.
-func (n resourceNames) metadata(name, namespace string) string {
+func (n resourceNames) renderMetadata(name, namespace string) string {
 	if len(n.labels) == 0 {
 		return fmt.Sprintf("{name: %s, namespace: %q}", name, namespace)
 	}
@@ -49,37 +49,37 @@ func (n resourceNames) metadata(name, namespace string) string {
 }
 
 // manifest returns all resources of the agent, in the order in which they must be created.
-func (in *Installation) manifest(n resourceNames) (string, error) {
-	rbac, err := in.rbac(n)
+func (in *Installation) renderManifest(n resourceNames) (string, error) {
+	rbac, err := in.renderRBAC(n)
 	if err != nil {
 		return "", err
 	}
-	deployment, err := in.deployment(n)
+	deployment, err := in.renderDeployment(n)
 	if err != nil {
 		return "", err
 	}
 	// The Namespace has no labels, because it may already exist and contain other workloads.
 	namespace := fmt.Sprintf("apiVersion: v1\nkind: Namespace\nmetadata: {name: %q}\n", in.Namespace)
-	return strings.Join([]string{namespace, rbac, in.secret(n), in.configMap(n), deployment}, "---\n"), nil
+	return strings.Join([]string{namespace, rbac, in.renderSecret(n), in.renderConfigMap(n), deployment}, "---\n"), nil
 }
 
-func (in *Installation) secret(n resourceNames) string {
+func (in *Installation) renderSecret(n resourceNames) string {
 	return fmt.Sprintf("apiVersion: v1\nkind: Secret\nmetadata: %s\nstringData: {token: %s}\n",
-		n.metadata(n.secret(), in.Namespace), in.Token)
+		n.renderMetadata(n.secretName(), in.Namespace), in.Token)
 }
 
-func (p *Plan) configMap(n resourceNames) string {
+func (p *Plan) renderConfigMap(n resourceNames) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "apiVersion: v1\nkind: ConfigMap\nmetadata: %s\n", n.metadata(n.agent, p.Namespace))
+	fmt.Fprintf(&text, "apiVersion: v1\nkind: ConfigMap\nmetadata: %s\n", n.renderMetadata(n.agentName, p.Namespace))
 	text.WriteString("data:\n  fairlead-agent.yml: |\n")
-	for line := range strings.Lines(p.configuration()) {
+	for line := range strings.Lines(p.renderAgentConfig()) {
 		text.WriteString("    " + line)
 	}
 	return text.String()
 }
 
 // adminRole has the rules of cluster-admin.
-const adminRole = `apiVersion: rbac.authorization.k8s.io/v1
+const adminClusterRoleYAML = `apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: fairlead-agent
@@ -89,64 +89,66 @@ rules:
 `
 
 // rbac returns the ServiceAccount, the ClusterRole and the ClusterRoleBinding.
-func (p *Plan) rbac(n resourceNames) (string, error) {
-	resources, err := load("base/serviceaccount.yaml", "components/rbac-"+p.RBAC+"/rbac.yaml")
+func (p *Plan) renderRBAC(n resourceNames) (string, error) {
+	resources, err := loadEmbeddedResources("base/serviceaccount.yaml", "components/rbac-"+p.RBAC+"/rbac.yaml")
 	if err != nil {
 		return "", err
 	}
 	account, role, binding := resources["ServiceAccount"], resources["ClusterRole"], resources["ClusterRoleBinding"]
-	if p.RBAC == levelAdmin && n.agent != defaultName {
+	if p.RBAC == rbacAdmin && n.agentName != defaultAgentName {
 		// The binding keeps its name at every level, and its roleRef is immutable, so it cannot refer to cluster-admin.
-		parsed, err := parse([]byte(adminRole))
+		parsed, err := parseDocuments([]byte(adminClusterRoleYAML))
 		if err != nil {
 			return "", err
 		}
 		role = parsed[0]
 	}
-	account.set("metadata", "name", n.agent)
+	account.set("metadata", "name", n.agentName)
 	account.set("metadata", "namespace", p.Namespace)
 	account.set("metadata", "labels", map[string]string{"app.kubernetes.io/part-of": "fairlead"})
-	binding.set("metadata", "name", n.role)
-	binding.set("subjects/"+defaultName, "namespace", p.Namespace)
-	binding.set("subjects/"+defaultName, "name", n.agent)
+	binding.set("metadata", "name", n.roleName)
+	binding.set("subjects/"+defaultAgentName, "namespace", p.Namespace)
+	binding.set("subjects/"+defaultAgentName, "name", n.agentName)
 	if role != nil {
-		role.set("metadata", "name", n.role)
-		binding.set("roleRef", "name", n.role)
+		role.set("metadata", "name", n.roleName)
+		binding.set("roleRef", "name", n.roleName)
 	}
-	documents := slices.DeleteFunc([]*document{account, role, binding}, func(d *document) bool { return d == nil })
+	documents := slices.DeleteFunc([]*yamlDocument{account, role, binding}, func(d *yamlDocument) bool {
+		return d == nil
+	})
 	for _, d := range documents {
 		n.addLabels(d)
 	}
-	return encode(documents...)
+	return encodeDocuments(documents...)
 }
 
-func (in *Installation) deployment(n resourceNames) (string, error) {
-	resources, err := load("base/deployment.yaml")
+func (in *Installation) renderDeployment(n resourceNames) (string, error) {
+	resources, err := loadEmbeddedResources("base/deployment.yaml")
 	if err != nil {
 		return "", err
 	}
 	const pod = "spec/template/spec"
 	d := resources["Deployment"]
-	d.set("metadata", "name", n.agent)
+	d.set("metadata", "name", n.agentName)
 	d.set("metadata", "namespace", in.Namespace)
 	d.set("metadata/labels", "app.kubernetes.io/part-of", "fairlead")
 	n.addLabels(d)
 	// A selector is immutable, so agents with the default name keep the selector that they have always had.
-	if n.agent != defaultName {
+	if n.agentName != defaultAgentName {
 		for _, path := range []string{"metadata/labels", "spec/selector/matchLabels", "spec/template/metadata/labels"} {
-			d.set(path, "app.kubernetes.io/instance", n.agent)
+			d.set(path, "app.kubernetes.io/instance", n.agentName)
 		}
 	}
 	d.set("spec/template/metadata", "annotations", map[string]string{tokenIDAnnotation: in.TokenID})
-	d.set(pod, "serviceAccountName", n.agent)
+	d.set(pod, "serviceAccountName", n.agentName)
 	d.set(pod+"/containers/agent", "image", in.Image())
-	d.set(pod+"/volumes/config/configMap", "name", n.agent)
-	d.set(pod+"/volumes/token/secret", "secretName", n.secret())
+	d.set(pod+"/volumes/config/configMap", "name", n.agentName)
+	d.set(pod+"/volumes/token/secret", "secretName", n.secretName())
 	if in.ImagePullSecret != "" {
 		d.set(pod, "imagePullSecrets", []map[string]string{{"name": in.ImagePullSecret}})
 	}
 	if in.OpenShift {
 		d.remove(pod+"/securityContext", "runAsUser", "runAsGroup", "fsGroup")
 	}
-	return encode(d)
+	return encodeDocuments(d)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // defaultName is the name of the agent in the checked-in manifests.
-const defaultName = "fairlead-agent"
+const defaultAgentName = "fairlead-agent"
 
 // maxSuffixLength leaves room for the suffixes of a pod's name within a host name of 63 characters.
 const maxSuffixLength = 31
@@ -24,35 +24,37 @@ const (
 // resourceNames holds the names of an agent's resources.
 type resourceNames struct {
 	// agent names the ServiceAccount, the ConfigMap and the Deployment.
-	agent string
+	agentName string
 	// role names the ClusterRole and the ClusterRoleBinding.
-	role string
+	roleName string
 	// labels select the agent's resources. They are empty for the default names.
 	labels map[string]string
 }
 
-func (n resourceNames) secret() string { return n.agent + "-token" }
+func (n resourceNames) secretName() string { return n.agentName + "-token" }
 
 // defaultNames returns the names in the checked-in manifests, which allow one agent in each namespace. The scripts
 // must keep these names to upgrade existing agents in place.
-func (p *Plan) defaultNames() resourceNames {
-	return resourceNames{agent: defaultName, role: p.defaultRole(p.RBAC)}
+func (p *Plan) defaultResourceNames() resourceNames {
+	return resourceNames{agentName: defaultAgentName, roleName: p.defaultRoleName(p.RBAC)}
 }
 
-func (p *Plan) defaultRole(level string) string { return defaultName + "-" + level + "." + p.Namespace }
+func (p *Plan) defaultRoleName(level string) string {
+	return defaultAgentName + "-" + level + "." + p.Namespace
+}
 
 // accountNames returns names that are unique to the account. "kubectl apply" cannot check what it overwrites, and an
 // agent removes an account from Spinnaker when the account disappears from its ConfigMap.
 //
 // The role's name does not include the RBAC level, so that applying a lower level revokes the higher one.
-func (p *Plan) accountNames() resourceNames {
+func (p *Plan) accountResourceNames() resourceNames {
 	suffix := p.Account
 	if len(suffix) > maxSuffixLength || len(validation.IsDNS1123Label(suffix)) > 0 {
 		hash := sha256.Sum256([]byte(p.Account))
 		suffix = strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(suffix))
 		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
 	}
-	agent := defaultName + "-" + suffix
-	return resourceNames{agent: agent, role: defaultName + ":" + p.Namespace + ":" + suffix,
+	agent := defaultAgentName + "-" + suffix
+	return resourceNames{agentName: agent, roleName: defaultAgentName + ":" + p.Namespace + ":" + suffix,
 		labels: map[string]string{nameLabel: agent, namespaceLabel: p.Namespace}}
 }

@@ -147,10 +147,10 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 		return nil, err
 	}
 	in := &Installation{Plan: *p, Token: created.Msg.GetToken(), TokenID: created.Msg.GetId()}
-	if in.Manifest, err = in.export(); err != nil {
+	if in.Manifest, err = in.renderAccountManifest(); err != nil {
 		return nil, fmt.Errorf("cannot render the manifest: %w", err)
 	}
-	if in.Scripts, err = in.scripts(); err != nil {
+	if in.Scripts, err = in.renderScripts(); err != nil {
 		return nil, fmt.Errorf("cannot render the install scripts: %w", err)
 	}
 	return in, nil

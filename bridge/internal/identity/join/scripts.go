@@ -12,9 +12,9 @@ import (
 // Script installs the agent with one tool. It is complete, and runs in a POSIX shell.
 type Script struct{ Name, Note, Text string }
 
-func (in *Installation) scripts() ([]Script, error) {
-	n := in.defaultNames()
-	manifest, err := in.manifest(n)
+func (in *Installation) renderScripts() ([]Script, error) {
+	n := in.defaultResourceNames()
+	manifest, err := in.renderManifest(n)
 	if err != nil {
 		return nil, err
 	}
@@ -25,8 +25,8 @@ func (in *Installation) scripts() ([]Script, error) {
 	return []Script{
 		{Name: "Helm", Text: in.withOverwriteGuard(in.helmScript(n))},
 		{Name: "kustomize", Note: "creates the directory fairlead-agent and applies it",
-			Text: in.withOverwriteGuard(kustomize + in.deleteOtherBindings())},
-		{Name: "kubectl", Text: in.withOverwriteGuard(withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindings())},
+			Text: in.withOverwriteGuard(kustomize + in.deleteOtherBindingsCommand())},
+		{Name: "kubectl", Text: in.withOverwriteGuard(withStdin("kubectl apply -f -", manifest) + in.deleteOtherBindingsCommand())},
 	}, nil
 }
 
@@ -48,16 +48,16 @@ fi
 // withStdin passes text to a command's standard input, which other users of the machine cannot read.
 func withStdin(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
 
-func (p *Plan) createNamespace() string {
+func (p *Plan) createNamespaceCommand() string {
 	return "kubectl create namespace " + p.Namespace + " --dry-run=client -o yaml | kubectl apply -f -\n"
 }
 
 // deleteOtherBindings revokes the RBAC level of an earlier installation. Helm does that automatically.
-func (p *Plan) deleteOtherBindings() string {
+func (p *Plan) deleteOtherBindingsCommand() string {
 	command := "kubectl delete clusterrolebinding --ignore-not-found"
 	for _, level := range RBACLevels {
 		if level != p.RBAC {
-			command += " " + p.defaultRole(level)
+			command += " " + p.defaultRoleName(level)
 		}
 	}
 	return command + "\n"
@@ -65,7 +65,7 @@ func (p *Plan) deleteOtherBindings() string {
 
 func (in *Installation) helmScript(n resourceNames) string {
 	install := fmt.Sprintf("helm upgrade --install %s %s --version %s -n %s",
-		n.agent, release.Chart(in.Registry), in.Release, in.Namespace)
+		n.agentName, release.Chart(in.Registry), in.Release, in.Namespace)
 	if isLoopback(in.Registry) {
 		install += " --plain-http"
 	}
@@ -77,21 +77,22 @@ func (in *Installation) helmScript(n resourceNames) string {
 	if in.Proxied {
 		lines = append(lines, "--set bridge.proxied=true")
 	}
-	if in.RBAC != levelDeploy {
+	if in.RBAC != rbacDeploy {
 		lines = append(lines, "--set rbac.level="+in.RBAC)
 	}
 	if in.OpenShift {
 		lines = append(lines, "--set openshift=true")
 	}
-	lines = append(lines, "--set token.secretName="+n.secret(),
+	lines = append(lines, "--set token.secretName="+n.secretName(),
 		"--set-string 'accounts[0].name="+in.Account+"' --set 'accounts[0].serviceAccount=true'")
 	command := strings.Join(lines, " \\\n  ")
-	if settings := in.accountSettings("    "); settings != "" {
+	if settings := in.renderAccountSettings("    "); settings != "" {
 		command = withStdin(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))
 	} else {
 		command += "\n"
 	}
-	return in.createNamespace() + withStdin("kubectl -n "+in.Namespace+" apply -f -", in.secret(n)) + command
+	return in.createNamespaceCommand() + withStdin("kubectl -n "+in.Namespace+" apply -f -", in.renderSecret(n)) +
+		command
 }
 
 // isLoopback reports whether a registry is on this machine, where "make push" uses plain HTTP.
@@ -102,11 +103,11 @@ func isLoopback(registry string) bool {
 }
 
 func (in *Installation) kustomizeScript(n resourceNames) (string, error) {
-	rbac, err := in.rbac(n)
+	rbac, err := in.renderRBAC(n)
 	if err != nil {
 		return "", err
 	}
-	deployment, err := in.deployment(n)
+	deployment, err := in.renderDeployment(n)
 	if err != nil {
 		return "", err
 	}
@@ -116,9 +117,9 @@ namespace: %q
 resources: [rbac.yaml, deployment.yaml]
 configMapGenerator: [{name: %s, files: [fairlead-agent.yml], options: {disableNameSuffixHash: true}}]
 secretGenerator: [{name: %s, files: [token]}]
-`, in.Namespace, n.agent, n.secret())
-	return in.createNamespace() + "mkdir -p fairlead-agent\ncd fairlead-agent\n" +
-		withStdin("cat >fairlead-agent.yml", in.configuration()) +
+`, in.Namespace, n.agentName, n.secretName())
+	return in.createNamespaceCommand() + "mkdir -p fairlead-agent\ncd fairlead-agent\n" +
+		withStdin("cat >fairlead-agent.yml", in.renderAgentConfig()) +
 		withStdin("(umask 077 && cat >token)", in.Token+"\n") +
 		withStdin("cat >rbac.yaml", rbac) +
 		withStdin("cat >deployment.yaml", deployment) +

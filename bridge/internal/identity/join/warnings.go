@@ -15,7 +15,7 @@ func (p *Plan) warn(format string, args ...any) {
 
 func (p *Plan) checkPermissions() {
 	const fix = "(--read and --write)"
-	readOnly := p.RBAC == levelView
+	readOnly := p.RBAC == rbacView
 	switch {
 	case len(p.Read)+len(p.Write) == 0 && readOnly:
 		p.warn("every Spinnaker user can view account %q; to restrict access, specify roles %s", p.Account, fix)

@@ -28,7 +28,7 @@ func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationSte
 			return nil, err
 		}
 	}
-	next, err := identity.RotateAuthority(ctx, t.store, t.key, step, time.Now())
+	next, err := identity.RotateAuthority(ctx, t.store, t.keyring, step, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (t *Manager) reloadAuthority(ctx context.Context) error {
 	if t.authority.Load() == nil {
 		return nil // The bridge loads the CA at startup.
 	}
-	authority, err := identity.ReadAuthority(ctx, t.store, t.key)
+	authority, err := identity.ReadAuthority(ctx, t.store, t.keyring)
 	if authority != nil {
 		t.updateAuthority(authority)
 	}

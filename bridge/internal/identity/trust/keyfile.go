@@ -15,7 +15,7 @@ func (t *Manager) KeyFileProblem() *KeyFileProblem { return t.keyFileProblem.Loa
 // checkKeyFile records whether the key file lacks a key that the database needs. If the database is unavailable, the
 // previous result stays.
 func (t *Manager) checkKeyFile(ctx context.Context) {
-	missing, err := t.keyMonitor.MissingKeys(ctx, t.store, t.key)
+	missing, err := t.keyMonitor.MissingKeys(ctx, t.store, t.keyring)
 	if err != nil {
 		t.log.Debug("failed to compare the key file with the database", "error", err)
 		return

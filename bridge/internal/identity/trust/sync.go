@@ -14,17 +14,17 @@ const (
 	// pruneBatchSize limits the rows that one statement deletes, to keep statements short.
 	pruneBatchSize = 1000
 	// endedTokenRetention is how long expired and revoked tokens are still listed.
-	endedTokenRetention = 30 * 24 * time.Hour
+	inactiveTokenRetention = 30 * 24 * time.Hour
 )
 
 // exchangeKeyIDs publishes this bridge's key IDs, and selects the newest key that all bridges have.
 func (t *Manager) exchangeKeyIDs(ctx context.Context) error {
-	if err := t.store.SetKeyIDs(ctx, t.cfg.Name, strings.Join(t.key.IDs(), ",")); err != nil {
+	if err := t.store.SetKeyIDs(ctx, t.cfg.Name, strings.Join(t.keyring.IDs(), ",")); err != nil {
 		return err
 	}
 	keyIDsByBridge, err := t.store.KeyIDs(ctx)
 	if err == nil {
-		t.key.SelectSharedKey(keyIDsByBridge)
+		t.keyring.SelectNewestCommonKey(keyIDsByBridge)
 	}
 	return err
 }
@@ -50,7 +50,7 @@ func (t *Manager) Run(ctx context.Context) error {
 		case <-keyTicker.C:
 		case <-pruneTicker.C:
 			t.prune(ctx, "audit entries", t.cfg.Admin.AuditRetention, t.store.PruneAuditEntries)
-			t.prune(ctx, "tokens", endedTokenRetention, t.store.PruneTokens)
+			t.prune(ctx, "tokens", inactiveTokenRetention, t.store.PruneTokens)
 		}
 	}
 }

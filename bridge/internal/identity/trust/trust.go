@@ -31,11 +31,11 @@ import (
 // Manager holds the certificates that the bridge presents to agents, plugins and other bridges, and the authenticators
 // for those clients and for users.
 type Manager struct {
-	cfg    *config.Config
-	key    *identity.Keyring
-	store  *store.Store
-	tokens *identity.TokenManager
-	log    *slog.Logger
+	cfg     *config.Config
+	keyring *identity.Keyring
+	store   *store.Store
+	tokens  *identity.TokenManager
+	log     *slog.Logger
 	// keyFileProblem is nil unless keyMonitor found a missing key.
 	keyFileProblem atomic.Pointer[KeyFileProblem]
 	keyMonitor     identity.KeyFileMonitor
@@ -45,12 +45,12 @@ type Manager struct {
 	builtinAgentCert, builtinPluginCert atomic.Pointer[func() (*tls.Certificate, error)]
 
 	// customAgentCert is the certificate in agents.tls.certFile. If it is nil, builtinAgentCert is used.
-	customAgentCert *certfile.Pair
-	agents          *identity.AgentAuthenticator
-	userIssuers     *identity.OIDCAuthenticator
+	customAgentCert    *certfile.Pair
+	agentAuthenticator *identity.AgentAuthenticator
+	userIssuers        *identity.OIDCAuthenticator
 	// customPluginCert is the certificate in plugin.tls.certFile. If it is nil, builtinPluginCert is used.
-	customPluginCert *certfile.Pair
-	plugins          *identity.PluginAuthenticator
+	customPluginCert    *certfile.Pair
+	pluginAuthenticator *identity.PluginAuthenticator
 	// clientCAs holds the external client CAs by configuration section, "agents" or "plugin". A section without an
 	// entry accepts only the built-in CA.
 	clientCAs map[string]*identity.ExternalCAs
@@ -59,7 +59,7 @@ type Manager struct {
 // New returns a Manager and loads the files that cfg references.
 func New(cfg *config.Config, key *identity.Keyring, s *store.Store, log *slog.Logger,
 	metrics prometheus.Registerer) (*Manager, error) {
-	t := &Manager{cfg: cfg, key: key, store: s, log: log, tokens: identity.NewTokenManager(s, log)}
+	t := &Manager{cfg: cfg, keyring: key, store: s, log: log, tokens: identity.NewTokenManager(s, log)}
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -73,10 +73,10 @@ func New(cfg *config.Config, key *identity.Keyring, s *store.Store, log *slog.Lo
 func (t *Manager) Tokens() *identity.TokenManager { return t.tokens }
 
 // Agents returns the authenticator for agents.
-func (t *Manager) Agents() *identity.AgentAuthenticator { return t.agents }
+func (t *Manager) Agents() *identity.AgentAuthenticator { return t.agentAuthenticator }
 
 // Plugins returns the authenticator for plugins that connect over a network.
-func (t *Manager) Plugins() *identity.PluginAuthenticator { return t.plugins }
+func (t *Manager) Plugins() *identity.PluginAuthenticator { return t.pluginAuthenticator }
 
 // UserIssuers returns the OIDC issuers for users, or nil if none are configured.
 func (t *Manager) UserIssuers() *identity.OIDCAuthenticator { return t.userIssuers }
@@ -104,8 +104,10 @@ func (t *Manager) loadFiles() (err error) {
 	if agents.ExternalCAs, err = t.loadClientCAs("agents", c.TLS.ClientCAFile, c.TLS.ClientCRLFile); err != nil {
 		return err
 	}
-	t.plugins = &identity.PluginAuthenticator{Tokens: t.tokens, Authority: t.authority.Load, Names: p.TLS.ClientNames}
-	if t.plugins.ExternalCAs, err = t.loadClientCAs("plugin", p.TLS.ClientCAFile, p.TLS.ClientCRLFile); err != nil {
+	t.pluginAuthenticator = &identity.PluginAuthenticator{Tokens: t.tokens, Authority: t.authority.Load,
+		Names: p.TLS.ClientNames}
+	if t.pluginAuthenticator.ExternalCAs, err = t.loadClientCAs("plugin", p.TLS.ClientCAFile,
+		p.TLS.ClientCRLFile); err != nil {
 		return err
 	}
 	if len(c.ServiceAccounts) > 0 {
@@ -118,7 +120,7 @@ func (t *Manager) loadFiles() (err error) {
 			return fmt.Errorf("admin.oidc%w", err)
 		}
 	}
-	t.agents = identity.NewAgentAuthenticator(agents)
+	t.agentAuthenticator = identity.NewAgentAuthenticator(agents)
 	return nil
 }
 
@@ -190,7 +192,7 @@ func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 // trust.
 func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
 	certificate, ca []byte, err error) {
-	issued, err := t.plugins.Issue(ctx, csr, ttl, description)
+	issued, err := t.pluginAuthenticator.Issue(ctx, csr, ttl, description)
 	if err != nil {
 		return "", nil, nil, err
 	}
@@ -331,5 +333,5 @@ func (t *Manager) Problems() (list []string) {
 
 // RotateKey re-encrypts all stored secrets with the newest key.
 func (t *Manager) RotateKey(ctx context.Context) (id string, reencrypted int, err error) {
-	return identity.RotateKey(ctx, t.store, t.key)
+	return identity.RotateKey(ctx, t.store, t.keyring)
 }
