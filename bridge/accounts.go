@@ -44,7 +44,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 	})
 }
 
-// newDynamic creates the service that assigns dynamic accounts to agents.
+// newDynamicAccountService creates the service that assigns dynamic accounts to agents.
 func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 	return dynamic.New(dynamic.Options{
 		Store:     b.store,

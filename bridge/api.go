@@ -166,7 +166,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	})
 }
 
-// newStatusAPI returns the procedures that report on this process.
+// newStatusAPI creates the admin API handlers that return the status of this bridge.
 func (b *Bridge) newStatusAPI() *statusapi.Status {
 	return &statusapi.Status{
 		Config:  b.cfg,
@@ -226,9 +226,10 @@ func (b *Bridge) groupNames() (names []string) {
 // sidecarStartupTimeout is slightly longer than the time that the plugin waits for its first account list.
 const sidecarStartupTimeout = 90 * time.Second
 
-// startupTimeout returns how long an incomplete startup may fail the readiness probe, or 0 for no limit. An unready
-// sidecar also blocks its Clouddriver, including accounts that Fairlead does not serve. A standalone bridge has nothing
-// to serve until startup is complete.
+// startupTimeout returns how long the readiness probe may fail while the bridge is starting, or 0 for no limit. A
+// sidecar has a limit, because an unready sidecar makes the whole Clouddriver pod unready, even for accounts that
+// Fairlead does not serve. A standalone bridge has no limit, because it cannot serve anything until startup is
+// complete.
 func (b *Bridge) startupTimeout() time.Duration {
 	if b.cfg.Plugin.MutualTLS {
 		return 0

@@ -75,7 +75,7 @@ type Bridge struct {
 	runner           *operations.CountingRunner
 	groups           *group.Groups
 	circuitBreaker   *group.CircuitBreaker
-	// groupSpecs holds the group definitions.
+	// groupRegistry holds the group definitions.
 	groupRegistry *group.Registry
 	peers         *peer.Client
 	sessions      *session.Service
@@ -166,7 +166,7 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 	defer stop()
 	pluginCtx, stopPlugin := context.WithCancel(runCtx)
 	defer stopPlugin()
-	// Serve the plugin and the probes even while the bridge waits for the database.
+	// Start the plugin endpoint and the probes first, so that they respond while the bridge waits for the database.
 	pluginDone := make(chan struct{})
 	group.Go(func() error {
 		defer close(pluginDone)

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
-// newPlugin creates the server that Clouddriver's plugin calls.
+// newPluginServer creates the server that Clouddriver's plugin calls.
 func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,
@@ -24,7 +24,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 	})
 }
 
-// pluginRemote returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
+// pluginRemoteAuth returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
 func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 	if !b.cfg.Plugin.MutualTLS {
 		return nil
@@ -33,7 +33,7 @@ func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 		Identify: b.trust.Plugins().Identify}
 }
 
-// groupRunner returns the runner that supports both groups and accounts.
+// groupRunner returns a runner for operations whose target is either a group or a single account.
 func (b *Bridge) groupRunner() call.Runner {
 	return operations.FreezeGuard{Groups: b.groups, Router: b.runner, Freezes: b.freezes}
 }

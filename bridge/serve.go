@@ -94,8 +94,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	return group.Wait()
 }
 
-// prepare waits for the database, migrates Fairlead's tables, and loads or creates the CA. It also loads the freezes
-// and groups. No account is known until prepare returns, so no operation can bypass a freeze.
+// initFromDatabase waits for the database, migrates Fairlead's tables, and loads or creates the CA. It also loads the
+// freezes and groups. Accounts are loaded only after it returns, so no operation can run before the freezes are known.
 func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, error) {
 	for {
 		if err := b.store.MigrateWithRetry(ctx); err != nil {
@@ -170,8 +170,8 @@ func (b *Bridge) agentServerOptions() []grpc.ServerOption {
 		// Accept the largest frame that an agent sends. One frame declares all of an agent's accounts.
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerAgent),
-		// Match the agent's credit. Dynamic window sizing sends a ping after each small frame, which costs more bytes
-		// than the digests of a restart.
+		// Use a fixed window that matches the link protocol's window. Dynamic window sizing sends a ping after each
+		// small frame, and after a restart those pings would be larger than the digests themselves.
 		grpc.StaticStreamWindowSize(agentWindowBytes), grpc.StaticConnWindowSize(agentWindowBytes),
 		// Keep the per-connection buffer small. Larger reads bypass it.
 		grpc.ReadBufferSize(8 << 10),

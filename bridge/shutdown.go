@@ -9,10 +9,9 @@ import (
 // pauses between the commands of a task.
 const clouddriverIdleTimeout = 10 * time.Second
 
-// SidecarContext returns the context for Run in a pod that is shared with Clouddriver. The kubelet signals all
-// containers of
-// a pod at the same time, so after ctx ends, the returned context stays active until Clouddriver has finished its tasks
-// and stopped, or for at most plugin.outlive.
+// SidecarContext returns the context to pass to Run when the bridge shares a pod with Clouddriver. The kubelet signals
+// all containers of a pod at the same time, but Clouddriver still needs the bridge to finish its tasks. After ctx ends,
+// the returned context therefore stays active until Clouddriver has stopped, or until plugin.outlive has elapsed.
 func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
 	if b.cfg.Plugin.Outlive <= 0 {
 		return ctx

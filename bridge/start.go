@@ -46,8 +46,7 @@ var version string
 func Version() string { return versions.Resolve(version) }
 
 // DiagnoseOffline diagnoses a bridge that does not start, using only its configuration. Findings that prevent startup
-// come
-// first.
+// are listed first.
 func DiagnoseOffline(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
 	return doctor.RunOffline(ctx, cfg, Version(), profiles)
 }

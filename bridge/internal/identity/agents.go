@@ -112,9 +112,10 @@ func (a *AgentAuthenticator) identifyByCertificate(ctx context.Context, chain []
 	}, nil
 }
 
-// certificateQualifiers returns the values that distinguish a certificate's holder from others with the same subject,
-// and that are stable across renewals. If the certificate has a URI (SPIFFE), the issuer and DNS names are ignored: the
-// URI identifies the workload, while its CAs may change daily and its DNS names with each pod.
+// certificateQualifiers returns the values that distinguish a client from other clients with the same certificate
+// subject. The values must stay the same when the certificate is renewed. If the certificate has a URI (SPIFFE), the
+// issuer and DNS names are omitted. The URI already identifies the workload, whereas its CA may change daily and its
+// DNS names may change with each pod.
 func certificateQualifiers(c *x509.Certificate) []string {
 	names := []string{FormatDN(c.RawSubject)}
 	for _, u := range c.URIs {
@@ -126,8 +127,8 @@ func certificateQualifiers(c *x509.Certificate) []string {
 	return names
 }
 
-// certificateHints holds the client-specific parts of certificate errors: the setting that lists the trusted CAs, and
-// how to replace a rejected certificate.
+// certificateHints holds the parts of a certificate error message that differ between agents and plugins. caSetting
+// names the setting that lists the trusted CAs. replaceAdvice explains how to replace a rejected certificate.
 type certificateHints struct{ caSetting, replaceAdvice string }
 
 var (

@@ -23,7 +23,8 @@ const (
 	authoritySecretName    = "ca" // The CA's row in the secrets table.
 	authorityValidityYears = 10
 	serverCertificateTTL   = 30 * 24 * time.Hour
-	// clockSkewAllowance backdates certificates, so that they are valid on a clock that is an hour behind.
+	// clockSkewAllowance is how far certificates are backdated, so that they are already valid on a machine whose clock
+	// is an hour behind.
 	clockSkewAllowance = 2 * time.Hour
 )
 
@@ -37,7 +38,7 @@ type SecretStore interface {
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
-	// inactive holds the next CA and the previous CAs during a rotation.
+	// inactiveCAs holds the next CA and the previous CAs during a rotation.
 	inactiveCAs []inactiveCA
 }
 
@@ -59,8 +60,8 @@ func LoadOrCreateAuthority(ctx context.Context, secrets SecretStore, key *Keyrin
 	return decryptAuthority(key, ciphertext)
 }
 
-// ReadAuthority reloads the CA for a running bridge. It returns nil if the database has none. It never creates a CA,
-// because agents have pinned the one that the bridge already uses.
+// ReadAuthority reloads the CA for a running bridge. It returns nil if the database has no CA. It never creates a CA,
+// because agents have pinned the CA that the bridge already uses.
 func ReadAuthority(ctx context.Context, secrets SecretStore, key *Keyring) (*Authority, error) {
 	ciphertext, found, err := secrets.Secret(ctx, authoritySecretName)
 	if err != nil || !found {
@@ -154,8 +155,9 @@ func (a *Authority) ServerCertificate(names []string) func() (*tls.Certificate, 
 	return func() (*tls.Certificate, error) { return server.get(time.Now()) }
 }
 
-// AgentTLSConfig returns the TLS configuration of the agent listener. The handshake does not verify client
-// certificates. AgentAuthenticator.Identify does, because it can return an error message that the agent can log.
+// AgentTLSConfig returns the TLS configuration of the agent listener. The handshake requests a client certificate but
+// does not verify it. AgentAuthenticator.Identify verifies it later, so that a rejected agent gets a useful error
+// message instead of a TLS alert.
 func AgentTLSConfig(certificate func() (*tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
@@ -201,7 +203,8 @@ func (a *Authority) issueServerCertificate(names []string, now time.Time) (*tls.
 	return a.issueBridgeCertificate(template, now)
 }
 
-// issue generates a key and a certificate for a bridge. The template provides the names, key usage and expiry.
+// issueBridgeCertificate generates a key and a certificate for a bridge. The template provides the names, key usage and
+// expiry.
 func (a *Authority) issueBridgeCertificate(template *x509.Certificate, now time.Time) (*tls.Certificate, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -35,7 +35,7 @@ const (
 const (
 	pemStateHeader, pemSinceHeader = "Fairlead-State", "Fairlead-Since"
 	caStateNext, caStatePrevious   = "next", "former"
-	// propagationDelay is the time within which all bridges load a change to the CA.
+	// caPropagationDelay is the time within which all bridges load a change to the CA.
 	caPropagationDelay = 30 * time.Second
 )
 
@@ -165,8 +165,8 @@ func (a *Authority) encode() ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// applyStep returns the authority that results from a rotation step. It returns ErrCARotationBlocked if a precondition
-// is not met.
+// applyRotationStep returns the authority that results from a rotation step. It returns ErrCARotationBlocked if a
+// precondition is not met.
 func (a *Authority) applyRotationStep(step RotationStep, now time.Time) (*Authority, error) {
 	next := &Authority{certificate: a.certificate, key: a.key}
 	var pending *inactiveCA

@@ -102,8 +102,8 @@ func accountPatternsFor(rules []CertificateRule, c *x509.Certificate) (patterns 
 	return patterns
 }
 
-// attributeNames maps OIDs to the names in RFC 2253 §2.3. Java, and therefore the Armory Scale Agent, uses the same
-// names.
+// dnAttributeNames maps OIDs to the attribute names in RFC 2253 §2.3. Java, and therefore the Armory Scale Agent, uses
+// the same names.
 var dnAttributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C",
 	"2.5.4.9":                    "STREET",

@@ -9,8 +9,9 @@ import (
 
 // dnFilter is a regular expression that is matched against a distinguished name.
 //
-// An attribute in the expression must match a real attribute of the certificate. Many CAs let the requester choose the
-// common name, and "UID=abc:123:ksvc" must not match a certificate with CN=UID=abc:123:ksvc.
+// An attribute in the expression matches only a real attribute of the certificate, never text inside a value. Many CAs
+// let the requester choose the common name. Without this rule, a certificate with CN=UID=abc:123:ksvc would match the
+// filter "UID=abc:123:ksvc".
 type dnFilter struct {
 	*regexp.Regexp
 
@@ -19,7 +20,7 @@ type dnFilter struct {
 	attributePattern *regexp.Regexp
 }
 
-// wordPattern matches a possible attribute name.
+// attributeNamePattern matches a possible attribute name.
 var attributeNamePattern = regexp.MustCompile(`[A-Za-z]+`)
 
 func newDNFilter(e *regexp.Regexp) dnFilter {
@@ -70,8 +71,8 @@ func (f dnFilter) matches(name []byte) bool {
 	}))
 }
 
-// containsLiteral reports whether the expression literally contains prefix, the start of an attribute. If so, the "="
-// in the value is intended.
+// containsLiteral reports whether the filter's expression contains prefix as literal text. prefix is an attribute up to
+// an "=" inside its value. If the expression contains it, the filter expects that "=", so it must not be masked.
 func (f dnFilter) containsLiteral(prefix string) bool {
 	return strings.Contains(f.String(), prefix) || strings.Contains(f.String(), regexp.QuoteMeta(prefix))
 }

@@ -6,6 +6,6 @@
 // public key.
 //
 // An agent presents an enrollment token, whose patterns select the accounts that it may serve. The database stores only
-// token hashes. A plugin that connects over a network presents a certificate that is backed by a token whose secret is
-// never revealed.
+// token hashes. A plugin that connects over a network presents a certificate. Each plugin certificate has an associated
+// token, so that it can be listed and revoked. The secret of that token is never revealed.
 package identity

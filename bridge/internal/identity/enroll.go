@@ -52,7 +52,8 @@ type EnrollResult struct {
 	Lifetime     time.Duration
 }
 
-// errNotPersistent rejects a limited-use token from an agent that would need to use it again after a restart.
+// errCertificateNotPersisted rejects a limited-use token if the agent does not persist its certificate. Such an agent
+// would use up another enrollment on every restart.
 var errCertificateNotPersisted = errors.New(
 	"cannot enroll with a token that has limited uses, because the agent does not persist its certificate across restarts; " +
 		"set clouddriver.auth.certificateFile or certificateSecret, or use a token created without --uses")
@@ -71,7 +72,8 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 	var id Identity
 	if e.Token != "" {
 		id, err = a.cfg.Tokens.Redeem(ctx, e.Token, key, e.Persistent, e.Agent)
-		// A restored database may have lost the record that this key was already enrolled.
+		// If the token is expired or used up, fall back to the agent's existing certificate. After a database restore,
+		// the record that this key was already enrolled may be missing.
 		if r := (*AuthError)(nil); errors.As(err, &r) && r.enrollmentClosed && len(e.Certificate) > 0 {
 			if renewed, renewErr := a.authenticateRenewal(ctx, authority, e.Certificate, request); renewErr == nil {
 				id, err = renewed, nil
@@ -92,9 +94,9 @@ func (a *AgentAuthenticator) Enroll(ctx context.Context, e EnrollRequest) (Enrol
 		Lifetime: agentCertificateTTL}, nil
 }
 
-// authenticateRenewal authenticates a certificate from the built-in CA whose key signed the request. Expired
-// certificates are accepted, because an agent may have been offline for a long time and its token can be revoked at any
-// time.
+// authenticateRenewal authenticates a renewal request by the agent's previous certificate. The built-in CA must have
+// issued that certificate, and its key must match the request. Expired certificates are accepted, because an agent may
+// have been offline for a long time. Access can still be withdrawn by revoking the token.
 func (a *AgentAuthenticator) authenticateRenewal(ctx context.Context, authority *Authority, der []byte,
 	request *x509.CertificateRequest) (Identity, error) {
 	if len(der) == 0 {
@@ -142,13 +144,14 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	return request, nil
 }
 
-// issueAgent issues a certificate for an agent's public key.
+// issueAgentCertificate issues a certificate for an agent's public key.
 func (a *Authority) issueAgentCertificate(tokenID string, key any, now time.Time) ([]byte, error) {
 	return a.issueClientCertificate(agentURIHost, tokenID, key, agentCertificateTTL, now)
 }
 
-// issueClient issues a certificate for the public key of an agent or a plugin. Regardless of the request, the
-// certificate contains only the token ID. The token's permissions are looked up on each use.
+// issueClientCertificate issues a certificate for the public key of an agent or a plugin. The certificate names only
+// the token ID, and ignores any names in the signing request. The token's permissions are looked up each time the
+// certificate is used.
 func (a *Authority) issueClientCertificate(kind, tokenID string, key any, ttl time.Duration, now time.Time) ([]byte,
 	error) {
 	serial, err := newSerialNumber()
@@ -167,11 +170,11 @@ func (a *Authority) issueClientCertificate(kind, tokenID string, key any, ttl ti
 	return x509.CreateCertificate(rand.Reader, template, a.certificate, key, a.key)
 }
 
-// errForeignIssuer means that the built-in CA did not issue a certificate.
+// errNotIssuedByBuiltinCA means that another CA issued a certificate.
 var errNotIssuedByBuiltinCA = errors.New("not issued by the built-in CA")
 
-// verifyClient verifies a client certificate from the built-in CA and returns its token ID. The certificate must be of
-// the given kind, either agentURIHost or pluginURIHost.
+// verifyClientCertificate verifies a client certificate from the built-in CA and returns its token ID. The certificate
+// must be of the given kind, either agentURIHost or pluginURIHost.
 func (a *Authority) verifyClientCertificate(c *x509.Certificate, kind string, now time.Time) (tokenID string,
 	err error) {
 	if !slices.ContainsFunc(a.trustedCertificates(), func(ca *x509.Certificate) bool {

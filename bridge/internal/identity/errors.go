@@ -10,13 +10,14 @@ var ErrUnauthenticated = errors.New(
 	"the enrollment token is missing, unknown, expired or revoked; " +
 		`create a new token with "fairlead token create --accounts PATTERN" and save it in the agent's clouddriver.auth.tokenFile`)
 
-// AuthError is an ErrUnauthenticated with a reason for the client's log. Only clients that presented a genuine
-// credential get more than the generic message.
+// AuthError is an ErrUnauthenticated with a specific reason that the client can log. A client that presents an unknown
+// token gets only the generic ErrUnauthenticated.
 type AuthError struct {
 	Reason string
 	// Invalid is true if the request itself is malformed, regardless of who sent it.
 	Invalid bool
-	// enrollmentClosed is true if the token no longer accepts new keys.
+	// enrollmentClosed is true if the token has expired or reached its use limit, so that no further agent can enroll
+	// with it.
 	enrollmentClosed bool
 }
 

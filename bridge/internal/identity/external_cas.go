@@ -31,7 +31,7 @@ func (g *ExternalCAs) verify(chain []*x509.Certificate, now time.Time) error {
 	if err != nil || g.Revoked == nil {
 		return err
 	}
-	// One path to a CA without a revoked certificate is enough.
+	// Accept the certificate if at least one of its chains contains no revoked certificate.
 	for _, path := range chains {
 		if err = g.checkRevocation(path); err == nil {
 			return nil
@@ -50,8 +50,9 @@ func (g *ExternalCAs) checkRevocation(path []*x509.Certificate) error {
 	return nil
 }
 
-// newRecheck returns a function that returns an error once a verified chain is no longer trusted. The function is cheap
-// while the CA and CRL files are unchanged. It ignores expiry, which Identity.Until covers.
+// newRevalidator returns a function that verifies chain again, and fails if the chain is no longer trusted. The
+// function is cheap, because it verifies only after the CA or CRL file has changed. It ignores expiry, which
+// Identity.Until covers.
 func (g *ExternalCAs) newRevalidator(chain []*x509.Certificate, verifiedAt time.Time,
 	hints certificateHints) func() error {
 	type state struct {

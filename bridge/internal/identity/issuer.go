@@ -72,9 +72,9 @@ func (r *TokenRule) Check() error {
 	return glob.ValidateAccountPatterns(r.Accounts)
 }
 
-// OIDCAuthenticator verifies OIDC tokens against rules. Verification is not rate limited: with cached keys it costs
-// less than a TLS handshake, and invalid attempts must not lock out valid tokens. Only requests to the issuers are rate
-// limited.
+// OIDCAuthenticator verifies OIDC tokens against rules. Only its requests to the issuers are rate limited. Verification
+// itself is not, because invalid attempts could then lock out valid tokens. With cached keys, a verification costs less
+// than a TLS handshake.
 type OIDCAuthenticator struct{ rules []*ruleVerifier }
 
 type ruleVerifier struct {
@@ -157,7 +157,8 @@ const (
 	issuerRequestTimeout = 10 * time.Second
 	// discoveryRetryDelay is the delay before a failed discovery is retried.
 	discoveryRetryDelay = 5 * time.Second
-	// Every token whose signature matches no cached key triggers a fetch, because the issuer may have a new key.
+	// Requests to an issuer are rate limited, because every token with an unknown signing key causes the issuer's keys
+	// to be fetched again.
 	issuerRequestsPerSecond, issuerRequestBurst = 1, 5
 )
 
@@ -237,8 +238,8 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 		}
 		if r.matchesClaim(verified) {
 			if id.Name == "" {
-				// Different API servers can have the same issuer ("https://kubernetes.default.svc.cluster.local"), so
-				// the key source distinguishes them.
+				// Include the key source in the identity, because different API servers can have the same issuer
+				// ("https://kubernetes.default.svc.cluster.local").
 				id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
 			}
 			id.Name, id.Until = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry

@@ -26,17 +26,18 @@ const KeyBytes = 32
 // keyIDBytes is the length of a key ID, which only has to distinguish the few keys of an installation.
 const keyIDBytes = 4
 
-// Keyring encrypts secrets at rest with the newest key that every bridge has, and decrypts with any of its keys. It
-// reloads the key file when it encounters an unknown key, which a bridge with a newer file may have used.
+// Keyring encrypts and decrypts the secrets in the database. It encrypts with the newest key that every bridge has, and
+// decrypts with any of its keys. If a secret uses an unknown key, the Keyring reloads the key file, because another
+// bridge may have received the updated file first.
 type Keyring struct {
 	file string
 
 	mu   sync.Mutex
 	keys []encryptionKey
-	// retired holds the keys that were removed from the file. They can decrypt until the process exits, so that
-	// replacing the file by mistake does not lose data immediately.
+	// retiredKeys holds the keys that were removed from the file. They remain usable for decryption until the process
+	// exits, so that replacing the file by mistake does not lose data immediately.
 	retiredKeys []encryptionKey
-	// sharedID is the ID of the newest key that every bridge is known to have.
+	// newestCommonKeyID is the ID of the newest key that every bridge is known to have.
 	newestCommonKeyID [keyIDBytes]byte
 }
 
@@ -56,8 +57,8 @@ func ReadKeyring(file string) (*Keyring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("keyFile: %w", err)
 	}
-	// Start with the oldest key, because other bridges may not have the newer keys yet. A bridge whose file no longer
-	// has the oldest key still has it in memory.
+	// Encrypt with the oldest key until SelectNewestCommonKey is called, because other bridges may not have the newer
+	// keys yet. All running bridges can decrypt with the oldest key, because they keep removed keys in memory.
 	return &Keyring{file: file, keys: keys, newestCommonKeyID: keys[0].id}, nil
 }
 
@@ -102,9 +103,11 @@ func readKeys(file string) ([]encryptionKey, error) {
 	return keys, nil
 }
 
-// isInSecretVolume reports whether a file is in a Kubernetes Secret volume, where the kubelet routes every path through
-// the "..data" symlink. Regardless of its mode, only containers that mount the volume can read such a file. Operators
-// also cannot always choose the mode: Halyard's volumes use the Kubernetes default, 0644.
+// isInSecretVolume reports whether a file is in a Kubernetes Secret volume. It detects the "..data" symlink that the
+// kubelet creates in such volumes.
+//
+// Such a file may be world-readable, because only containers that mount the volume can access it. Users also cannot
+// always choose the mode: Halyard's volumes use the Kubernetes default, 0644.
 func isInSecretVolume(file string) bool {
 	for path := file; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if link, err := os.Readlink(path); err == nil && strings.HasPrefix(link, "..data/") {
@@ -245,8 +248,8 @@ func (k *Keyring) reload() {
 	k.keys = keys
 }
 
-// A ciphertext starts with a format byte. Both formats use AES-256-GCM. In format 2, the key ID comes next. A 12-byte
-// nonce follows.
+// A ciphertext consists of a format byte, the key ID (only in format 2), a 12-byte nonce and the encrypted data. Both
+// formats use AES-256-GCM.
 const (
 	formatWithoutKeyID = 1
 	formatWithKeyID    = 2
@@ -255,8 +258,8 @@ const (
 // ErrWrongKey means that a secret was encrypted with a different key, or was modified.
 var ErrWrongKey = errors.New("encrypted with a different key")
 
-// SelectSharedKey selects the newest key that all bridges have for encryption, so that every bridge can decrypt.
-// keyIDsByBridge is the result of RotationStore.KeyIDs.
+// SelectNewestCommonKey makes Encrypt use the newest key that all bridges have, so that every bridge can decrypt the
+// result. keyIDsByBridge is the result of RotationStore.KeyIDs.
 func (k *Keyring) SelectNewestCommonKey(keyIDsByBridge map[string]string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -286,11 +289,12 @@ func (k *Keyring) activeKey() encryptionKey {
 			return key
 		}
 	}
-	// The shared key was dropped from the file, which is done only once all bridges have a newer key.
+	// The common key was removed from the file. Use the newest key, because keys are removed only after all bridges
+	// have a newer one.
 	return k.keys[len(k.keys)-1]
 }
 
-// Encrypt encrypts a secret. The ciphertext can be decrypted only with the same name.
+// Encrypt encrypts a secret. name is authenticated as additional data, so Decrypt must be called with the same name.
 func (k *Keyring) Encrypt(name string, secret []byte) ([]byte, error) {
 	k.mu.Lock()
 	key := k.activeKey()
@@ -352,7 +356,7 @@ func (k *Keyring) decryptLocked(name string, ciphertext []byte) ([]byte, error) 
 	return nil, fmt.Errorf("%s: %w", name, ErrWrongKey)
 }
 
-// isEncryptedWithNewest reports whether ciphertext was encrypted with the newest key.
+// isEncryptedWithNewestKey reports whether ciphertext was encrypted with the newest key.
 func (k *Keyring) isEncryptedWithNewestKey(ciphertext []byte) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -21,7 +21,7 @@ type RotationStore interface {
 // ErrRotationBlocked means that a rotation cannot proceed until the operator acts or waits.
 var ErrRotationBlocked = errors.New("the encryption key cannot be rotated yet")
 
-// ErrCARotationBlocked is the ErrRotationBlocked of a CA rotation.
+// ErrCARotationBlocked means that a CA rotation cannot proceed yet. errors.Is also matches it with ErrRotationBlocked.
 const ErrCARotationBlocked rotationBlockedError = "the CA rotation cannot proceed yet"
 
 type rotationBlockedError string
@@ -63,7 +63,7 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 			return err
 		}
 		done, err := s.ReplaceSecret(ctx, name, before, after)
-		if done { // Otherwise another bridge replaced the secret concurrently.
+		if done { // done is false if another bridge replaced the secret concurrently.
 			reencrypted++
 		}
 		return err

@@ -8,11 +8,12 @@ import (
 	"sync"
 )
 
-// KeyFileMonitor detects keys that the database needs and that exist only in this process's memory.
+// KeyFileMonitor detects keys that were removed from the key file but still encrypt data in the database. Such keys
+// exist only in this process's memory, so a restart would make the data unreadable.
 type KeyFileMonitor struct {
 	mu sync.Mutex
-	// unused holds the removed keys that the last scan found no use of. Every completed rotation leaves such a key, and
-	// it must not cause a scan on each call.
+	// unusedRemovedKeys caches the removed keys that encrypted no data at the last database scan. Every completed
+	// rotation leaves such a key in memory, and the cache avoids scanning for it on every call.
 	unusedRemovedKeys []encryptionKey
 }
 
@@ -49,7 +50,8 @@ func (m *KeyFileMonitor) MissingKeys(ctx context.Context, s RotationStore, key *
 	return missing, nil
 }
 
-// removedKeys returns the keys in memory that a restart would lose: all of them if the key file is unreadable.
+// removedKeys returns the keys that are in memory but not in the key file. If the file is unreadable, it returns all
+// keys.
 func (k *Keyring) removedKeys() (removed []encryptionKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

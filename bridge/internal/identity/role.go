@@ -11,8 +11,8 @@ const (
 	RoleAccountManager Role = "account-manager"
 	// RoleOperator has full access.
 	RoleOperator Role = "operator"
-	// rolePlugin marks the token that backs a plugin certificate. No user has this role, and the token's secret is
-	// never revealed.
+	// rolePlugin is the role of the token that is associated with a plugin certificate. No user has this role, and the
+	// token's secret is never revealed.
 	rolePlugin Role = "plugin"
 )
 
@@ -38,8 +38,8 @@ func (i Identity) CanGrant(patterns []string) bool {
 		return false
 	}
 	for _, p := range patterns {
-		// A "*" in p is treated as a literal character, so only a wildcard can match it. That wildcard then also
-		// matches anything that the "*" could expand to.
+		// Match the pattern p as if it were an account name. A "*" in p can then be matched only by a wildcard in the
+		// user's own pattern, so the user's pattern covers every name that p covers.
 		if !i.Allows(p) {
 			return false
 		}
@@ -47,5 +47,5 @@ func (i Identity) CanGrant(patterns []string) bool {
 	return true
 }
 
-// IsPluginRole reports whether a token with this role backs a plugin certificate.
+// IsPluginRole reports whether a token with this role belongs to a plugin certificate.
 func IsPluginRole(role string) bool { return Role(role) == rolePlugin }

@@ -36,12 +36,13 @@ var (
 )
 
 const (
-	// pollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
+	// tokenPollInterval bounds how long a bridge takes to see tokens that another bridge has created or revoked.
 	tokenPollInterval = 3 * time.Second
 	// fullRefreshInterval is how often all tokens are reloaded even if no change was detected, in case a row was edited
 	// manually.
 	fullRefreshInterval = time.Minute
-	// Unknown tokens are looked up in the database, so a rate limit keeps guessing from overloading it.
+	// Database lookups of uncached tokens are rate limited, so that a client that guesses tokens cannot overload the
+	// database.
 	tokenLookupsPerSecond, tokenLookupBurst = 20, 50
 )
 
@@ -73,11 +74,12 @@ type Identity struct {
 	// Done is closed when the token is revoked or expires, and sessions that use it must then end. It is nil for
 	// credentials without a token.
 	Done <-chan struct{}
-	// Until is when the client must authenticate again, or zero for never. Sessions need not be closed immediately at
-	// that time.
+	// Until is when the client must authenticate again. The zero time means never. A session may be drained at that
+	// time instead of being closed immediately.
 	Until time.Time
-	// Recheck returns an error if the credential has become invalid before its expiry, and sessions that use it must
-	// then end. Call it periodically from a single goroutine. It is nil if there is nothing to recheck.
+	// Recheck revalidates the credential. It returns an error if the credential has become invalid before its expiry,
+	// and sessions that use the credential must then end. Call it periodically from a single goroutine. It is nil for
+	// credentials that need no revalidation.
 	Recheck func() error
 }
 
@@ -87,7 +89,8 @@ func (i Identity) Subject() string {
 	if i.TokenID != "" {
 		return "token " + i.TokenID
 	}
-	// The agents of all clusters can have the same name, "system:serviceaccount:fairlead:fairlead-agent".
+	// Append a hash of the qualifiers, because Name is not unique. The agents of all clusters can be named
+	// "system:serviceaccount:fairlead:fairlead-agent".
 	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
 	return i.Name + " " + hex.EncodeToString(hash[:12])
 }
@@ -246,7 +249,7 @@ func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id
 // List returns all tokens, oldest first.
 func (t *TokenManager) List(ctx context.Context) ([]store.Token, error) { return t.store.Tokens(ctx) }
 
-// Revoke invalidates a token and ends the sessions that use it. Other bridges follow within seconds.
+// Revoke invalidates a token and ends the sessions that use it. Other bridges detect the revocation within seconds.
 func (t *TokenManager) Revoke(ctx context.Context, id string) error {
 	found, err := t.store.RevokeToken(ctx, id)
 	if err != nil {
@@ -362,7 +365,7 @@ func (t *TokenManager) findBySecret(ctx context.Context, secret, prefix string) 
 	return cached, nil
 }
 
-// snapshot calls lookup under the lock and returns a copy of the token that it finds.
+// copyCachedToken calls lookup under the lock and returns a copy of the token that it finds.
 func (t *TokenManager) copyCachedToken(lookup func() *cachedToken) (cachedToken, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -410,13 +413,14 @@ func (t *TokenManager) updateCache(list []store.Token, now time.Time) (last cach
 	return last
 }
 
-// isExpired reports whether the token has expired. A limited-use token never expires in this sense: its TTL limits only
-// enrollment, and enrolled agents keep working.
+// isExpired reports whether the token has expired. It returns false for a limited-use token, whose TTL restricts only
+// new enrollments. Agents that have already enrolled with such a token keep working.
 func (k cachedToken) isExpired(now time.Time) bool {
 	return k.MaxUses == 0 && !k.expiresAt.IsZero() && !now.Before(k.expiresAt)
 }
 
-// invalidateEnded invalidates the tokens that are revoked or expired. The caller holds t.mu.
+// invalidateRevokedAndExpired closes the done channel of each revoked or expired token, which ends its sessions. The
+// caller holds t.mu.
 func (t *TokenManager) invalidateRevokedAndExpired(now time.Time) {
 	for _, k := range t.byHash {
 		if !k.invalidated && (k.RevokedAt != 0 || k.isExpired(now)) {

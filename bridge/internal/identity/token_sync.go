@@ -19,8 +19,8 @@ func (t *TokenManager) refresh(ctx context.Context) error {
 	return nil
 }
 
-// dropDeleted invalidates the cached tokens whose rows were deleted. Such a token is missing from list, although it was
-// loaded before the list was requested at start.
+// evictDeletedTokens invalidates and evicts the cached tokens that are missing from list. start is when list was
+// requested. Tokens that were cached after start are kept, because they may be newer than list.
 func (t *TokenManager) evictDeletedTokens(list []store.Token, start time.Time) {
 	exists := make(map[[32]byte]bool, len(list))
 	for _, k := range list {
@@ -62,7 +62,7 @@ func (t *TokenManager) Run(ctx context.Context) error {
 	}
 }
 
-// pollState records the version of the token table at the last full refresh.
+// pollState records the digest of the token table and the time of the last full refresh.
 type pollState struct {
 	digest      string
 	refreshedAt time.Time

@@ -97,9 +97,9 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// longestUnhealthy returns up to maxUnhealthySeries accounts that have been unhealthy for the longest time. An agent
-// can declare arbitrary names and have them rejected, so rejected accounts get only half of the series if other
-// accounts need the rest.
+// longestUnhealthy returns up to maxUnhealthySeries accounts that have been unhealthy for the longest time. Rejected
+// accounts are limited to half of the series when other accounts need the rest. Otherwise an agent could displace all
+// other accounts by declaring arbitrary names.
 func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
 	slices.SortFunc(list, func(a, b unhealthyAccount) int {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.account, b.account))

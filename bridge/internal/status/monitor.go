@@ -46,7 +46,7 @@ type Monitor struct {
 	ready atomic.Bool
 	// databaseOutage is nil while the database is available.
 	databaseOutage atomic.Pointer[outage]
-	// hasTemplates is set when Clouddriver's template tables exist.
+	// hasTemplateTables is set when Clouddriver's template tables exist.
 	hasTemplateTables atomic.Bool
 }
 
@@ -67,8 +67,8 @@ type outage struct {
 const (
 	pingInterval = 5 * time.Second
 	pingTimeout  = 3 * time.Second
-	// templatesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template tables
-	// as missing.
+	// templateTablesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template
+	// tables as missing.
 	templateTablesGracePeriod = 5 * time.Second
 )
 

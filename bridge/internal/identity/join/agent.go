@@ -98,7 +98,8 @@ func (a *Agent) Validate() error {
 		// The API takes whole seconds and treats 0 as "never expires".
 		return newFieldError("ttl", "must be at least 1s, got %s; omit it for a token that never expires", a.TTL)
 	case a.ImagePullSecret != "" && len(validation.IsDNS1123Subdomain(a.ImagePullSecret)) > 0:
-		// The value is not quoted, because it may be the credential instead of the Secret's name.
+		// Do not include the value in the error, because the user may have passed the credential instead of the
+		// Secret's name.
 		return newFieldError("image-pull-secret", "must be the name of a Kubernetes Secret "+
 			"(lowercase letters, digits, '-' and '.'), such as registry-credentials")
 	}

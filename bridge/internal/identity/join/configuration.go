@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// This file writes YAML with Go's quoting. For valid UTF-8, a quoted Go string is a valid double-quoted YAML string on
-// one line, so no value can change its type or end a here-document.
+// This file renders the agent configuration, and quotes values with %q. For valid UTF-8, a quoted Go string is also a
+// single-line, double-quoted YAML string. A value therefore cannot change its YAML type or end a shell here-document.
 
-// configuration returns fairlead-agent.yml.
+// renderAgentConfig returns the content of fairlead-agent.yml.
 func (p *Plan) renderAgentConfig() string {
 	proxied := ""
 	if p.Proxied {
@@ -29,7 +29,7 @@ kubernetes:
 `, p.Address, p.Pin, proxied, p.Account, p.renderAccountSettings("      "))
 }
 
-// accountSettings returns the account's labels and permissions as indented lines of YAML.
+// renderAccountSettings returns the account's labels and permissions as indented lines of YAML.
 func (p *Plan) renderAccountSettings(indent string) string {
 	var text strings.Builder
 	if len(p.Labels) > 0 {

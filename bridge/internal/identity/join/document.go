@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/agent/deploy"
 )
 
-// document is a YAML resource that keeps its key order and comments when it is edited. The first failed edit is
-// reported by encode.
+// yamlDocument is a YAML resource that keeps its key order and comments when it is edited. Errors from edits are
+// collected in err, and encodeDocuments returns them.
 type yamlDocument struct {
 	root *yaml.Node
 	err  error
 }
 
-// parse reads a stream of YAML documents.
+// parseDocuments parses a stream of YAML documents.
 func parseDocuments(content []byte) ([]*yamlDocument, error) {
 	var documents []*yamlDocument
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
@@ -35,7 +35,7 @@ func parseDocuments(content []byte) ([]*yamlDocument, error) {
 	}
 }
 
-// load reads embedded files below agent/deploy/kustomize, and returns their resources by kind.
+// loadEmbeddedResources reads embedded files below agent/deploy/kustomize, and returns their resources by kind.
 func loadEmbeddedResources(files ...string) (map[string]*yamlDocument, error) {
 	byKind := map[string]*yamlDocument{}
 	for _, file := range files {
@@ -109,7 +109,7 @@ func (d *yamlDocument) remove(path string, keys ...string) {
 	}
 }
 
-// encode returns the documents as one YAML stream.
+// encodeDocuments returns the documents as one YAML stream.
 func encodeDocuments(documents ...*yamlDocument) (string, error) {
 	var text strings.Builder
 	encoder := yaml.NewEncoder(&text)

@@ -7,18 +7,19 @@ import (
 	"strings"
 )
 
-// tokenIDAnnotation restarts the pods when an account is joined again, because the agent does not reload the bridge's
-// address and pin. A token's ID is not secret.
+// tokenIDAnnotation is a pod annotation that changes each time an account is joined, which restarts the pods. The
+// restart is needed because the agent does not reload the bridge's address and pin. A token's ID is not secret.
 const tokenIDAnnotation = "fairlead.io/token-id"
 
-// exportHeader takes the namespace and the agent's label selector.
+// manifestHeaderFormat is the comment at the top of a manifest. Its arguments are the namespace and the agent's label
+// selector.
 const manifestHeaderFormat = `# Do not run "kubectl delete -f" on this file. That deletes the whole namespace,
 # including other agents. To delete only this agent, run:
 #   kubectl -n %s delete deployment,configmap,secret,serviceaccount,clusterrole,clusterrolebinding \
 #     -l %s
 `
 
-// export returns the manifest with resources that are named and labeled after the account.
+// renderAccountManifest returns a manifest whose resources are named and labeled after the account.
 func (in *Installation) renderAccountManifest() (string, error) {
 	n := in.accountResourceNames()
 	manifest, err := in.renderManifest(n)
@@ -39,7 +40,7 @@ func (n resourceNames) addLabels(d *yamlDocument) {
 	}
 }
 
-// metadata returns the metadata of a namespaced resource as one line of YAML.
+// renderMetadata returns the metadata of a namespaced resource as one line of YAML.
 func (n resourceNames) renderMetadata(name, namespace string) string {
 	if len(n.labels) == 0 {
 		return fmt.Sprintf("{name: %s, namespace: %q}", name, namespace)
@@ -48,7 +49,7 @@ func (n resourceNames) renderMetadata(name, namespace string) string {
 		nameLabel, n.labels[nameLabel], namespaceLabel, n.labels[namespaceLabel])
 }
 
-// manifest returns all resources of the agent, in the order in which they must be created.
+// renderManifest returns all resources of the agent, in the order in which they must be created.
 func (in *Installation) renderManifest(n resourceNames) (string, error) {
 	rbac, err := in.renderRBAC(n)
 	if err != nil {
@@ -78,7 +79,7 @@ func (p *Plan) renderConfigMap(n resourceNames) string {
 	return text.String()
 }
 
-// adminRole has the rules of cluster-admin.
+// adminClusterRoleYAML is a ClusterRole with the same rules as cluster-admin.
 const adminClusterRoleYAML = `apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -88,7 +89,7 @@ rules:
   - {nonResourceURLs: ["*"], verbs: ["*"]}
 `
 
-// rbac returns the ServiceAccount, the ClusterRole and the ClusterRoleBinding.
+// renderRBAC returns the ServiceAccount, the ClusterRole and the ClusterRoleBinding.
 func (p *Plan) renderRBAC(n resourceNames) (string, error) {
 	resources, err := loadEmbeddedResources("base/serviceaccount.yaml", "components/rbac-"+p.RBAC+"/rbac.yaml")
 	if err != nil {
@@ -96,7 +97,8 @@ func (p *Plan) renderRBAC(n resourceNames) (string, error) {
 	}
 	account, role, binding := resources["ServiceAccount"], resources["ClusterRole"], resources["ClusterRoleBinding"]
 	if p.RBAC == rbacAdmin && n.agentName != defaultAgentName {
-		// The binding keeps its name at every level, and its roleRef is immutable, so it cannot refer to cluster-admin.
+		// Use a copy of cluster-admin under the agent's own role name. The binding has the same name at every RBAC
+		// level and its roleRef is immutable, so the level could not be changed later if it referred to cluster-admin.
 		parsed, err := parseDocuments([]byte(adminClusterRoleYAML))
 		if err != nil {
 			return "", err
@@ -133,7 +135,8 @@ func (in *Installation) renderDeployment(n resourceNames) (string, error) {
 	d.set("metadata", "namespace", in.Namespace)
 	d.set("metadata/labels", "app.kubernetes.io/part-of", "fairlead")
 	n.addLabels(d)
-	// A selector is immutable, so agents with the default name keep the selector that they have always had.
+	// Add the instance label only to agents that are named after an account. A Deployment's selector is immutable, so
+	// existing agents with the default name must keep theirs.
 	if n.agentName != defaultAgentName {
 		for _, path := range []string{"metadata/labels", "spec/selector/matchLabels", "spec/template/metadata/labels"} {
 			d.set(path, "app.kubernetes.io/instance", n.agentName)

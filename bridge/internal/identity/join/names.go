@@ -8,14 +8,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// defaultName is the name of the agent in the checked-in manifests.
+// defaultAgentName is the name of the agent in the checked-in manifests.
 const defaultAgentName = "fairlead-agent"
 
-// maxSuffixLength leaves room for the suffixes of a pod's name within a host name of 63 characters.
+// maxSuffixLength limits the account-specific part of an agent's name. It keeps pod names, including the suffixes that
+// Kubernetes adds, within the 63 characters of a host name.
 const maxSuffixLength = 31
 
-// The labels that select one exported agent. The namespace is a label too, because agents with the same name in two
-// namespaces each have a ClusterRole. app.kubernetes.io/instance does not fit, because Helm and Argo CD also set it.
+// These labels select the resources of one agent. The namespace label is needed because ClusterRoles are not
+// namespaced, and agents in two namespaces can have the same name. app.kubernetes.io/instance is not used, because Helm
+// and Argo CD also set it.
 const (
 	nameLabel      = "fairlead.io/agent-name"
 	namespaceLabel = "fairlead.io/agent-namespace"
@@ -23,9 +25,9 @@ const (
 
 // resourceNames holds the names of an agent's resources.
 type resourceNames struct {
-	// agent names the ServiceAccount, the ConfigMap and the Deployment.
+	// agentName is the name of the ServiceAccount, the ConfigMap and the Deployment.
 	agentName string
-	// role names the ClusterRole and the ClusterRoleBinding.
+	// roleName is the name of the ClusterRole and the ClusterRoleBinding.
 	roleName string
 	// labels select the agent's resources. They are empty for the default names.
 	labels map[string]string
@@ -33,8 +35,8 @@ type resourceNames struct {
 
 func (n resourceNames) secretName() string { return n.agentName + "-token" }
 
-// defaultNames returns the names in the checked-in manifests, which allow one agent in each namespace. The scripts
-// must keep these names to upgrade existing agents in place.
+// defaultResourceNames returns the names in the checked-in manifests, which allow one agent in each namespace. The
+// scripts must keep these names to upgrade existing agents in place.
 func (p *Plan) defaultResourceNames() resourceNames {
 	return resourceNames{agentName: defaultAgentName, roleName: p.defaultRoleName(p.RBAC)}
 }
@@ -43,8 +45,8 @@ func (p *Plan) defaultRoleName(level string) string {
 	return defaultAgentName + "-" + level + "." + p.Namespace
 }
 
-// accountNames returns names that are unique to the account. "kubectl apply" cannot check what it overwrites, and an
-// agent removes an account from Spinnaker when the account disappears from its ConfigMap.
+// accountResourceNames returns names that are unique to the account. With shared names, "kubectl apply" could overwrite
+// the ConfigMap of another account's agent, which would then remove that account from Spinnaker.
 //
 // The role's name does not include the RBAC level, so that applying a lower level revokes the higher one.
 func (p *Plan) accountResourceNames() resourceNames {

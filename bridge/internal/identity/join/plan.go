@@ -44,7 +44,8 @@ type Installation struct {
 var (
 	pinPattern     = regexp.MustCompile(`^[a-z0-9:, ]+$`)
 	releasePattern = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
-	// A version with a suffix is a development build, for which no image tag is known.
+	// taggedVersionPattern matches only versions without a suffix. A suffix marks a development build, which has no
+	// known image tag.
 	taggedVersionPattern = regexp.MustCompile(`^v?([0-9]+\.[0-9]+\.[0-9]+)$`)
 )
 
@@ -66,7 +67,7 @@ func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Ag
 		return nil, newFieldError("address", "the bridge address is required: specify the HOST:PORT of the bridge Service "+
 			"or load balancer, or set agents.advertise in the bridge configuration")
 	}
-	// The bridge's values end up in shell scripts too.
+	// Validate again, because the values from the bridge are also inserted into shell scripts.
 	if err := p.Validate(); err != nil {
 		return nil, err
 	}
@@ -90,8 +91,8 @@ func Prepare(ctx context.Context, client adminv1connect.AdminServiceClient, a Ag
 	return p, nil
 }
 
-// bridgeRelease returns the bridge's release, because its images are the ones that were pushed. It falls back to this
-// program's release if the bridge's release is unknown.
+// bridgeRelease returns the release that the agent should run. This is the bridge's release, because the registry is
+// known to have the images of that release. If the bridge's release is unknown, it returns this program's release.
 func bridgeRelease(status *adminv1.GetStatusResponse) string {
 	if releasePattern.MatchString(status.GetRelease()) {
 		return status.GetRelease()
@@ -102,7 +103,8 @@ func bridgeRelease(status *adminv1.GetStatusResponse) string {
 	return release.Version
 }
 
-// findConflict describes the account or group that has a name. Clouddriver's tables ignore the case of names.
+// findConflict returns a warning if an account or group with the name already exists, or "" otherwise. Names are
+// compared case-insensitively, as in Clouddriver's tables.
 func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient, name string) (string, error) {
 	accounts, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
@@ -117,7 +119,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 	}
 	groups, err := client.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return "", nil // The bridge is older than groups.
+		return "", nil // This bridge version does not support groups.
 	}
 	if err != nil {
 		return "", err

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-// Script installs the agent with one tool. It is complete, and runs in a POSIX shell.
+// Script is a self-contained POSIX shell script that installs the agent with one tool.
 type Script struct{ Name, Note, Text string }
 
 func (in *Installation) renderScripts() ([]Script, error) {
@@ -45,14 +45,16 @@ fi
 `, p.Namespace, p.Account, commands)
 }
 
-// withStdin passes text to a command's standard input, which other users of the machine cannot read.
+// withStdin returns a shell command that reads text from a here-document. Unlike a command argument, the text is not
+// visible to other users of the machine.
 func withStdin(command, text string) string { return command + " <<'EOF'\n" + text + "EOF\n" }
 
 func (p *Plan) createNamespaceCommand() string {
 	return "kubectl create namespace " + p.Namespace + " --dry-run=client -o yaml | kubectl apply -f -\n"
 }
 
-// deleteOtherBindings revokes the RBAC level of an earlier installation. Helm does that automatically.
+// deleteOtherBindingsCommand returns a command that deletes the ClusterRoleBindings of the other RBAC levels, which an
+// earlier installation may have created. Helm deletes them automatically.
 func (p *Plan) deleteOtherBindingsCommand() string {
 	command := "kubectl delete clusterrolebinding --ignore-not-found"
 	for _, level := range RBACLevels {

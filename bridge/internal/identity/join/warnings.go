@@ -44,7 +44,8 @@ func (p *Plan) checkImage() {
 	}
 }
 
-// checkAddress warns if the agent is unlikely to connect. certificateNames are those of the bridge's certificate.
+// checkAddress warns if the agent is unlikely to connect. certificateNames are the hosts for which the bridge's
+// certificate is valid. isDefault is true if the user did not specify the address.
 func (p *Plan) checkAddress(certificateNames []string, isDefault bool) {
 	host, _, _ := net.SplitHostPort(p.Address) // The address has been validated.
 	if isDefault && (strings.HasSuffix(host, ".svc") || strings.HasSuffix(host, ".svc.cluster.local")) {

@@ -56,7 +56,7 @@ func (t *Manager) checkPluginCertificates(ctx context.Context, activatedAt time.
 	return nil
 }
 
-// updateAuthority uses authority for new connections if it differs from the current CA.
+// updateAuthority switches new connections to authority, unless it equals the current CA.
 func (t *Manager) updateAuthority(authority *identity.Authority) {
 	if current := t.authority.Load(); current == nil || !current.Equal(authority) {
 		t.SetAuthority(authority)
@@ -66,7 +66,7 @@ func (t *Manager) updateAuthority(authority *identity.Authority) {
 // reloadAuthority loads changes that another bridge has made to the CA.
 func (t *Manager) reloadAuthority(ctx context.Context) error {
 	if t.authority.Load() == nil {
-		return nil // The bridge loads the CA at startup.
+		return nil // Startup has not loaded the CA yet.
 	}
 	authority, err := identity.ReadAuthority(ctx, t.store, t.keyring)
 	if authority != nil {

@@ -13,7 +13,7 @@ const (
 	pruneInterval   = time.Hour
 	// pruneBatchSize limits the rows that one statement deletes, to keep statements short.
 	pruneBatchSize = 1000
-	// endedTokenRetention is how long expired and revoked tokens are still listed.
+	// inactiveTokenRetention is how long expired and revoked tokens are still listed.
 	inactiveTokenRetention = 30 * 24 * time.Hour
 )
 

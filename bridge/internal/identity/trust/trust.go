@@ -69,7 +69,7 @@ func New(cfg *config.Config, key *identity.Keyring, s *store.Store, log *slog.Lo
 	return t, t.loadFiles()
 }
 
-// Tokens returns the tokens of agents, plugins and users.
+// Tokens returns the manager for the tokens of agents, plugins and users.
 func (t *Manager) Tokens() *identity.TokenManager { return t.tokens }
 
 // Agents returns the authenticator for agents.
@@ -208,8 +208,8 @@ func (t *Manager) IssueForPlugin(ctx context.Context, csr []byte, ttl time.Durat
 	return issued.ID, issued.Certificate, root.Raw, nil
 }
 
-// ProofCertificate returns the getter for the certificate with which the bridge authenticates inside the stream. It
-// returns nil if the bridge terminates TLS itself.
+// ProofCertificate returns a getter for the certificate that the bridge uses to authenticate inside the stream. It
+// returns nil if the bridge terminates TLS itself, because the TLS handshake then authenticates the bridge.
 func (t *Manager) ProofCertificate() func() (*tls.Certificate, error) {
 	if !t.cfg.Agents.Plaintext && !t.cfg.Agents.Proxied {
 		return nil
@@ -242,8 +242,8 @@ func chainRoot(serverCert *tls.Certificate) (*x509.Certificate, bool) {
 	return root, err == nil && bytes.Equal(root.RawIssuer, root.RawSubject)
 }
 
-// Pin returns the pin that agents use for the bridges, which is that of the last certificate in the chain. It returns
-// "" if the CA is not loaded or no certificate in the chain would survive a renewal.
+// Pin returns the pin with which agents verify the bridges. This is the pin of the last certificate in the chain. Pin
+// returns "" if the CA is not loaded yet, or if a custom certificate's chain has no CA certificate to pin.
 func (t *Manager) Pin() string {
 	if t.customAgentCert != nil {
 		if root, selfSigned := chainRoot(t.customAgentCert.Get()); root != nil &&
