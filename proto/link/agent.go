@@ -95,7 +95,7 @@ func (c *AgentConfig) validateAndDefault() error {
 	setDefault(&c.OldestFormat, c.Format)
 	setDefault(&c.Capability, Current)
 	setDefault(&c.MinimumCapability, Oldest)
-	setDefault(&c.HelloBytes, minFrameLimit)
+	setDefault(&c.HelloBytes, minSupportedFrameBytes)
 	setDefault(&c.OutboxBytes, 8<<20)
 	setDefault(&c.OutboxChanges, 50_000)
 	setDefault(&c.TotalBytes, 4<<20)
@@ -137,7 +137,7 @@ type Agent struct {
 	accountList []*agentAccount
 	// previousEpochs holds the last epoch of each account that left the agent. If the account returns, this process
 	// must not reuse an epoch.
-	previousEpochs map[string]uint64
+	removedAccountEpochs map[string]uint64
 	// pendingRemovals lists removed accounts. They are sent to each bridge until one confirms the removal.
 	pendingRemovals []string
 	// outboxBytes is the total size of all outboxes. sendQueue holds the accounts that may have a frame to send.
@@ -146,7 +146,7 @@ type Agent struct {
 
 	session        *agentSession
 	shutdownReason string
-	ledger         ledger
+	ledger         operationLedger
 	actions        queue[Action]
 }
 
@@ -155,7 +155,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 	if err := cfg.validateAndDefault(); err != nil {
 		return nil, err
 	}
-	a := &Agent{cfg: cfg, accounts: make(map[string]*agentAccount), previousEpochs: make(map[string]uint64)}
+	a := &Agent{cfg: cfg, accounts: make(map[string]*agentAccount), removedAccountEpochs: make(map[string]uint64)}
 	a.ledger = newLedger(cfg.Ledger, func(action Action) { a.actions.push(action) })
 	return a, nil
 }
@@ -200,11 +200,11 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 		acc := previous[name]
 		if acc == nil || acc.records != s.Records {
 			if acc != nil {
-				acc.remove(a)
+				acc.stopServing(a)
 				a.markRecordsReplaced(name)
 			}
 			acc = newAgentAccount(s.Records, &a.cfg)
-			acc.epoch = a.previousEpochs[name]
+			acc.epoch = a.removedAccountEpochs[name]
 		}
 		delete(previous, name)
 		acc.name, acc.declaration = name, s.Account
@@ -213,7 +213,7 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 		a.pendingRemovals = removeName(a.pendingRemovals, name)
 	}
 	for name, acc := range previous {
-		acc.remove(a)
+		acc.stopServing(a)
 		a.ledger.setAccountLimit(now, name, 0)
 	}
 	for _, name := range removed {
@@ -222,7 +222,7 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 		}
 	}
 	if a.session != nil {
-		a.session.declareDue = true
+		a.session.declarationPending = true
 	}
 }
 
@@ -244,9 +244,9 @@ func removeName(names []string, name string) []string {
 // SetFacts replaces the facts of an account. They are sent again in each session.
 func (a *Agent) SetFacts(facts *linkv1.Facts) {
 	if acc := a.accounts[facts.GetAccount()]; acc != nil {
-		acc.facts, acc.factsDue = facts, true
+		acc.clusterInfo, acc.clusterInfoPending = facts, true
 		if a.session != nil {
-			a.session.factsDue = true
+			a.session.clusterInfoPending = true
 		}
 	}
 }
@@ -260,10 +260,10 @@ func (a *Agent) HasOutboxSpace(account string) bool {
 	if acc == nil {
 		return true
 	}
-	if acc.outbox.bytes >= a.cfg.OutboxBytes || acc.outbox.changes >= a.cfg.OutboxChanges {
+	if acc.outbox.totalBytes >= a.cfg.OutboxBytes || acc.outbox.totalChanges >= a.cfg.OutboxChanges {
 		return false
 	}
-	return a.outboxBytes < a.cfg.TotalBytes || acc.outbox.bytes < a.cfg.ShareBytes
+	return a.outboxBytes < a.cfg.TotalBytes || acc.outbox.totalBytes < a.cfg.ShareBytes
 }
 
 // Put queues one change set: the changes from one event, to be committed in one transaction. It always accepts the set,
@@ -284,7 +284,7 @@ func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Ti
 	if acc == nil {
 		return true
 	}
-	acc.put(a, changes, readAt)
+	acc.enqueueChanges(a, changes, readAt)
 	return a.HasOutboxSpace(account)
 }
 
@@ -292,7 +292,7 @@ func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Ti
 // after discovery. Rows of other types are deleted from the tables.
 func (a *Agent) Watches(account string, types []string) {
 	if acc := a.accounts[account]; acc != nil {
-		acc.setWatches(a, types)
+		acc.setWatchedTypes(a, types)
 	}
 }
 
@@ -301,14 +301,14 @@ func (a *Agent) Watches(account string, types []string) {
 func (a *Agent) Live(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
-		acc.setLive(a, typ)
+		acc.markTypeSynced(a, typ)
 	}
 }
 
 // NotLive records that the type's watch broke. Its groups are not compared until the type is live again.
 func (a *Agent) NotLive(account, typ string) {
 	if acc := a.accounts[account]; acc != nil {
-		acc.setNotLive(a, typ)
+		acc.markTypeUnsynced(a, typ)
 	}
 }
 
@@ -317,7 +317,7 @@ func (a *Agent) NotLive(account, typ string) {
 func (a *Agent) Dropped(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
-		acc.setDropped(a, typ)
+		acc.markTypeDropped(a, typ)
 	}
 }
 
@@ -333,7 +333,7 @@ func (a *Agent) FetchDone(now time.Time, account, typ string) {
 // Outbox returns the number and size of an account's unsent and unacknowledged changes, for metrics.
 func (a *Agent) Outbox(account string) (changes, bytes int) {
 	if acc := a.accounts[account]; acc != nil {
-		return acc.outbox.changes, acc.outbox.bytes
+		return acc.outbox.totalChanges, acc.outbox.totalBytes
 	}
 	return 0, 0
 }

@@ -35,18 +35,18 @@ const maxGroups = 4096
 type agentAccount struct {
 	name string
 	// logicalTypes is the set of AgentConfig.Logical. isNative is AgentConfig.Native.
-	logicalTypes map[string]bool
-	isNative     func(typ string) bool
-	declaration  *linkv1.Account
-	records      Records
+	logicalTypes       map[string]bool
+	createsLogicalRows func(typ string) bool
+	declaration        *linkv1.Account
+	records            Records
 	// excludedReason explains why the account is omitted from the declaration. It is empty if the account is declared.
-	excludedReason string
-	facts          *linkv1.Facts
-	factsDue       bool
+	excludedReason     string
+	clusterInfo        *linkv1.Facts
+	clusterInfoPending bool
 	// comparedDue is true if the results of earlier comparisons must be sent to the bridge. emptyGroups lists the
 	// groups that are in sync without a comparison and have not been reported yet.
-	comparedDue bool
-	emptyGroups []*linkv1.Group
+	syncStatusPending     bool
+	unreportedEmptyGroups []*linkv1.Group
 
 	phase attachPhase
 	// epoch is the last epoch that this process received. canResume is true if the outbox holds every unacknowledged
@@ -55,41 +55,41 @@ type agentAccount struct {
 	canResume bool
 	// sessionEpoch is the highest epoch received in this session. Frames with an older epoch are ignored.
 	sessionEpoch uint64
-	seq          uint64
+	lastSentSeq  uint64
 	outbox       outbox
 	// freshAttachAt is the time of the last attach that did not continue. Another process may have written rows until
 	// then.
-	freshAttachAt time.Time
+	lastFullAttachAt time.Time
 
 	// surveyReceived is true once the bridge has listed all groups that have rows in the tables.
-	surveyReceived bool
+	storedGroupsKnown bool
 	// pendingPolicy is held back until the survey arrives or surveyDeadline passes, because objects listed before the
 	// survey cannot be sent immediately. policyEmitted is true once the account's first policy has been emitted.
-	pendingPolicy  *linkv1.CachePolicy
-	surveyDeadline time.Time
-	policyEmitted  bool
+	pendingPolicy        *linkv1.CachePolicy
+	storedGroupsDeadline time.Time
+	policyEmitted        bool
 	// sendPartialLogical is true if logical types are sent even though they are incomplete. It is set at
 	// logicalDeadline.
-	sendPartialLogical bool
-	logicalDeadline    time.Time
+	sendIncompleteLogicalTypes bool
+	logicalTypesDeadline       time.Time
 
-	liveTypes, droppedTypes map[string]bool
+	syncedTypes, droppedTypes map[string]bool
 	// watchedTypes is the account's complete set of types, or nil until that is known.
 	watchedTypes map[string]bool
 
-	groups    map[groupKey]*group
-	groupList []*group
+	groups    map[groupKey]*groupSyncState
+	groupList []*groupSyncState
 	// resyncQueue holds the groups that wait to be compared item by item, and pagingGroup is the group whose pages are
 	// being sent. wantedCount is the number of items that the bridge requested. wantedAllocated is true if the groups'
 	// wanted maps and queues have been used since they were last freed.
-	resyncQueue     []*group
-	pagingGroup     *group
-	lastSentPage    bool
-	wantedCount     int
-	wantedAllocated bool
-	fetchingGroup   *group
+	resyncQueue            []*groupSyncState
+	pagingGroup            *groupSyncState
+	lastFrameWasPage       bool
+	requestedItemCount     int
+	requestQueuesAllocated bool
+	fetchingGroup          *groupSyncState
 
-	queued bool
+	inSendQueue bool
 }
 
 func newAgentAccount(records Records, cfg *AgentConfig) *agentAccount {
@@ -98,39 +98,40 @@ func newAgentAccount(records Records, cfg *AgentConfig) *agentAccount {
 		types[typ] = true
 	}
 	return &agentAccount{
-		records:      records,
-		logicalTypes: types,
-		isNative:     cfg.Native,
-		outbox:       outbox{maxSetBytes: maxChangeSetBytes},
-		liveTypes:    make(map[string]bool),
-		droppedTypes: make(map[string]bool),
-		groups:       make(map[groupKey]*group),
+		records:            records,
+		logicalTypes:       types,
+		createsLogicalRows: cfg.Native,
+		outbox:             outbox{maxSetBytes: maxChangeSetBytes},
+		syncedTypes:        make(map[string]bool),
+		droppedTypes:       make(map[string]bool),
+		groups:             make(map[groupKey]*groupSyncState),
 	}
 }
 
 // remove clears the account's outbox and saves its epoch when the agent stops serving the account.
-func (acc *agentAccount) remove(a *Agent) {
+func (acc *agentAccount) stopServing(a *Agent) {
 	acc.clearOutbox(a)
-	if _, known := a.previousEpochs[acc.name]; acc.epoch > 0 && (known || len(a.previousEpochs) < maxPreviousEpochs) {
-		a.previousEpochs[acc.name] = acc.epoch
+	if _, known := a.removedAccountEpochs[acc.name]; acc.epoch > 0 &&
+		(known || len(a.removedAccountEpochs) < maxRemovedAccountEpochs) {
+		a.removedAccountEpochs[acc.name] = acc.epoch
 	}
 }
 
 // maxPreviousEpochs limits how many departed accounts an agent remembers and lists in each Hello. A bridge ignores any
 // beyond that number.
-const maxPreviousEpochs = 10_000
+const maxRemovedAccountEpochs = 10_000
 
 // clearOutbox empties the account's outbox and subtracts its size from the agent's total.
 func (acc *agentAccount) clearOutbox(a *Agent) {
-	a.outboxBytes -= acc.outbox.bytes
+	a.outboxBytes -= acc.outbox.totalBytes
 	acc.outbox.reset()
 }
 
 // ensureGroup returns the group for key, creating it if necessary.
-func (acc *agentAccount) ensureGroup(key groupKey) *group {
+func (acc *agentAccount) ensureGroup(key groupKey) *groupSyncState {
 	g := acc.groups[key]
 	if g == nil {
-		g = &group{key: key, message: key.message(), catchUpTo: acc.freshAttachAt}
+		g = &groupSyncState{key: key, protoGroup: key.toProto(), catchUpTargetTime: acc.lastFullAttachAt}
 		acc.groups[key] = g
 		acc.groupList = append(acc.groupList, g)
 	}
@@ -139,31 +140,31 @@ func (acc *agentAccount) ensureGroup(key groupKey) *group {
 
 // isLive reports whether the records of a group are a complete snapshot. A type that is not watched has a complete,
 // empty snapshot.
-func (acc *agentAccount) isLive(g *group) bool {
-	if g.key.rel == "" {
-		return acc.isComplete(g.key.typ)
+func (acc *agentAccount) isGroupComplete(g *groupSyncState) bool {
+	if g.key.relType == "" {
+		return acc.isTypeComplete(g.key.typ)
 	}
-	return (acc.linksDependOnlyOn(g.key.typ, g.key.rel) || acc.isComplete(g.key.typ)) &&
-		(acc.linksDependOnlyOn(g.key.rel, g.key.typ) || acc.isComplete(g.key.rel))
+	return (acc.linksDependOnlyOnKind(g.key.typ, g.key.relType) || acc.isTypeComplete(g.key.typ)) &&
+		(acc.linksDependOnlyOnKind(g.key.relType, g.key.typ) || acc.isTypeComplete(g.key.relType))
 }
 
 // linksDependOnlyOn reports whether the links between a logical type and a kind depend only on objects of that kind.
 // That is false for custom kinds, whose links need an application that objects of other kinds create.
-func (acc *agentAccount) linksDependOnlyOn(logical, kind string) bool {
-	return acc.logicalTypes[logical] && !acc.logicalTypes[kind] && acc.isNative(kind)
+func (acc *agentAccount) linksDependOnlyOnKind(logical, kind string) bool {
+	return acc.logicalTypes[logical] && !acc.logicalTypes[kind] && acc.createsLogicalRows(kind)
 }
 
-func (acc *agentAccount) isComplete(typ string) bool {
-	return acc.liveTypes[typ] || acc.droppedTypes[typ] || acc.watchedTypes != nil && !acc.watchedTypes[typ]
+func (acc *agentAccount) isTypeComplete(typ string) bool {
+	return acc.syncedTypes[typ] || acc.droppedTypes[typ] || acc.watchedTypes != nil && !acc.watchedTypes[typ]
 }
 
 // put adds a change set to the outbox. It omits changes that a comparison will find anyway: all changes while no attach
 // can continue, and changes to groups that have rows in the tables and are still in their initial list. A restart with
 // no changes therefore sends only digests, and groups that are empty in the tables are listed only once.
-func (acc *agentAccount) put(a *Agent, changes []*linkv1.Change, readAt time.Time) {
+func (acc *agentAccount) enqueueChanges(a *Agent, changes []*linkv1.Change, readAt time.Time) {
 	filtered := changes
 	for i, c := range changes {
-		key, ok := itemOf(c)
+		key, ok := itemKeyOf(c)
 		keep := ok && acc.prepareChange(a, key)
 		switch {
 		case keep && len(filtered) < len(changes):
@@ -175,9 +176,9 @@ func (acc *agentAccount) put(a *Agent, changes []*linkv1.Change, readAt time.Tim
 	if len(filtered) == 0 {
 		return
 	}
-	before := acc.outbox.bytes
-	acc.outbox.put(filtered, readAt, func(key itemKey) *group { return acc.groups[key.group()] })
-	a.outboxBytes += acc.outbox.bytes - before
+	before := acc.outbox.totalBytes
+	acc.outbox.put(filtered, readAt, func(key itemKey) *groupSyncState { return acc.groups[key.group()] })
+	a.outboxBytes += acc.outbox.totalBytes - before
 	a.scheduleSend(acc)
 }
 
@@ -189,8 +190,9 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 		return false
 	}
 	if g.stage == stageUnknown {
-		if !acc.isLive(g) {
-			return acc.surveyReceived && !g.mayHaveRows || acc.sendPartialLogical && acc.isLogical(g)
+		if !acc.isGroupComplete(g) {
+			return acc.storedGroupsKnown && !g.mayHaveStoredRows || acc.sendIncompleteLogicalTypes &&
+				acc.dependsOnAllKinds(g)
 		}
 		// The group appeared after its types became complete, so all of its items pass through the outbox. It is first
 		// compared at its next periodic check.
@@ -201,39 +203,39 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 
 // isLogical reports whether a group is complete only when every kind is. This applies to rows of logical types, and to
 // links that depend on more than one kind.
-func (acc *agentAccount) isLogical(g *group) bool {
-	if g.key.rel == "" {
+func (acc *agentAccount) dependsOnAllKinds(g *groupSyncState) bool {
+	if g.key.relType == "" {
 		return acc.logicalTypes[g.key.typ]
 	}
-	return (acc.logicalTypes[g.key.typ] || acc.logicalTypes[g.key.rel]) &&
-		!acc.linksDependOnlyOn(g.key.typ, g.key.rel) && !acc.linksDependOnlyOn(g.key.rel, g.key.typ)
+	return (acc.logicalTypes[g.key.typ] || acc.logicalTypes[g.key.relType]) &&
+		!acc.linksDependOnlyOnKind(g.key.typ, g.key.relType) && !acc.linksDependOnlyOnKind(g.key.relType, g.key.typ)
 }
 
 // checkLogicalDeadline starts sending incomplete logical types once no further kind has completed for LogicalWait.
 // Sending them sooner would resend rows that the tables mostly have, which would cost a restart more than all of its
 // digests.
-func (acc *agentAccount) checkLogicalDeadline(a *Agent) {
-	if acc.phase == phaseAttached && !a.now.Before(acc.logicalDeadline) {
-		acc.sendPartialLogical = true
-		acc.resendPartialLogical(a)
+func (acc *agentAccount) checkLogicalTypesDeadline(a *Agent) {
+	if acc.phase == phaseAttached && !a.now.Before(acc.logicalTypesDeadline) {
+		acc.sendIncompleteLogicalTypes = true
+		acc.resendIncompleteLogicalTypes(a)
 	}
 }
 
 // resendPartialLogical sends the records of incomplete logical types whenever their periodic check would be due. Their
 // rows may have been deleted, and no comparison will detect that soon.
-func (acc *agentAccount) resendPartialLogical(a *Agent) {
+func (acc *agentAccount) resendIncompleteLogicalTypes(a *Agent) {
 	for _, g := range acc.groupList {
-		if g.stage != stageUnknown && g.stage != stageDue || a.now.Before(g.nextCheckAt) || !acc.isLogical(g) ||
-			acc.isLive(g) {
+		if g.stage != stageUnknown && g.stage != stageDue || a.now.Before(g.nextCheckAt) || !acc.dependsOnAllKinds(g) ||
+			acc.isGroupComplete(g) {
 			continue
 		}
-		g.nextCheckAt = g.nextCheckTime(a)
+		g.nextCheckAt = g.computeNextCheckTime(a)
 		for after := ""; ; {
-			page := acc.records.Page(g.message, after, a.cfg.PageEntries)
+			page := acc.records.Page(g.protoGroup, after, a.cfg.PageEntries)
 			for _, e := range page {
 				after = e.GetKey()
-				if _, rejected := g.rejected[after]; !rejected {
-					acc.addWanted(g, after)
+				if _, rejected := g.rejectedItems[after]; !rejected {
+					acc.addRequestedItem(g, after)
 				}
 			}
 			if len(page) < a.cfg.PageEntries {
@@ -241,34 +243,34 @@ func (acc *agentAccount) resendPartialLogical(a *Agent) {
 			}
 		}
 	}
-	a.processWanted(acc)
+	a.processRequestedItems(acc)
 }
 
-func (acc *agentAccount) setWatches(a *Agent, types []string) {
+func (acc *agentAccount) setWatchedTypes(a *Agent, types []string) {
 	acc.watchedTypes = make(map[string]bool, len(types))
 	for _, t := range types {
 		acc.watchedTypes[t] = true
 	}
-	acc.scheduleLiveGroups(a)
+	acc.scheduleCompleteGroups(a)
 }
 
-func (acc *agentAccount) setLive(a *Agent, typ string) {
-	if !acc.liveTypes[typ] {
-		acc.logicalDeadline = a.now.Add(a.cfg.LogicalWait)
+func (acc *agentAccount) markTypeSynced(a *Agent, typ string) {
+	if !acc.syncedTypes[typ] {
+		acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait)
 	}
-	acc.liveTypes[typ] = true
+	acc.syncedTypes[typ] = true
 	delete(acc.droppedTypes, typ)
 	acc.ensureGroup(groupKey{typ: typ})
-	acc.scheduleLiveGroups(a)
+	acc.scheduleCompleteGroups(a)
 }
 
 // setNotLive stops the resyncs of a type that is being relisted, because an incomplete list would cause rows to be
 // swept.
-func (acc *agentAccount) setNotLive(a *Agent, typ string) {
-	if acc.liveTypes[typ] {
-		acc.logicalDeadline = a.now.Add(a.cfg.LogicalWait) // allow time for the relist
+func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
+	if acc.syncedTypes[typ] {
+		acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait) // allow time for the relist
 	}
-	delete(acc.liveTypes, typ)
+	delete(acc.syncedTypes, typ)
 	// The type is being relisted, so it can no longer be assumed to be empty.
 	delete(acc.droppedTypes, typ)
 	for _, g := range acc.groupList {
@@ -279,8 +281,8 @@ func (acc *agentAccount) setNotLive(a *Agent, typ string) {
 }
 
 // setDropped gives a type a complete, empty snapshot, so that the next comparison deletes its rows.
-func (acc *agentAccount) setDropped(a *Agent, typ string) {
-	delete(acc.liveTypes, typ)
+func (acc *agentAccount) markTypeDropped(a *Agent, typ string) {
+	delete(acc.syncedTypes, typ)
 	acc.droppedTypes[typ] = true
 	acc.ensureGroup(groupKey{typ: typ})
 	for _, g := range acc.groupList {
@@ -288,31 +290,31 @@ func (acc *agentAccount) setDropped(a *Agent, typ string) {
 			acc.abortResync(g)
 		}
 	}
-	acc.scheduleLiveGroups(a)
+	acc.scheduleCompleteGroups(a)
 }
 
 // scheduleLiveGroups schedules a comparison of every group that has become complete, including groups that so far exist
 // only in the records.
-func (acc *agentAccount) scheduleLiveGroups(a *Agent) {
+func (acc *agentAccount) scheduleCompleteGroups(a *Agent) {
 	for _, g := range acc.records.Groups() {
 		if len(acc.groupList) < maxGroups {
-			acc.ensureGroup(groupOf(g))
+			acc.ensureGroup(groupKeyOf(g))
 		}
 	}
 	for _, g := range acc.groupList {
-		acc.scheduleIfLive(g)
+		acc.scheduleIfComplete(g)
 	}
 	a.scheduleSend(acc)
 }
 
-func (acc *agentAccount) scheduleIfLive(g *group) {
-	if g.stage == stageUnknown && acc.isLive(g) {
+func (acc *agentAccount) scheduleIfComplete(g *groupSyncState) {
+	if g.stage == stageUnknown && acc.isGroupComplete(g) {
 		g.becomeDue()
 	}
 }
 
 // abortResync stops comparing a group. The comparison restarts once the group is live.
-func (acc *agentAccount) abortResync(g *group) {
+func (acc *agentAccount) abortResync(g *groupSyncState) {
 	if acc.pagingGroup == g {
 		acc.pagingGroup = nil
 	}
@@ -323,13 +325,13 @@ func (acc *agentAccount) abortResync(g *group) {
 		}
 	}
 	acc.resyncQueue = filtered
-	acc.clearWanted(g)
+	acc.clearRequestedItems(g)
 	g.becomeDue()
 }
 
-func (acc *agentAccount) clearWanted(g *group) {
-	acc.wantedCount -= len(g.wanted)
-	g.wanted, g.wantedQueue, g.fetchQueue = nil, queue[string]{}, queue[string]{}
+func (acc *agentAccount) clearRequestedItems(g *groupSyncState) {
+	acc.requestedItemCount -= len(g.requestedItems)
+	g.requestedItems, g.requestQueue, g.fetchQueue = nil, queue[string]{}, queue[string]{}
 }
 
 // disconnect handles the loss of the session. Nothing may be sent until the next attach, and unacknowledged changes
@@ -337,7 +339,7 @@ func (acc *agentAccount) clearWanted(g *group) {
 func (acc *agentAccount) disconnect() {
 	// This also applies on standby, because the next bridge may attach the account to this agent.
 	acc.becomeWaiting()
-	acc.sessionEpoch, acc.comparedDue, acc.emptyGroups = 0, false, nil
+	acc.sessionEpoch, acc.syncStatusPending, acc.unreportedEmptyGroups = 0, false, nil
 }
 
 // becomeWaiting moves the account to phaseWaiting, in which changes are buffered for the next attach.
@@ -358,7 +360,7 @@ func (acc *agentAccount) setCachePolicy(a *Agent, policy *linkv1.CachePolicy) {
 		acc.emitPendingPolicy(a)
 		return
 	}
-	acc.surveyDeadline = a.now.Add(a.cfg.SurveyWait)
+	acc.storedGroupsDeadline = a.now.Add(a.cfg.SurveyWait)
 }
 
 // emitPendingPolicy emits CacheBy if a policy is pending.
@@ -373,7 +375,7 @@ func (acc *agentAccount) emitPendingPolicy(a *Agent) {
 // older epoch is stale.
 func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 	if f.GetEpoch() == 0 {
-		a.protocolError(fmt.Sprintf("the bridge attached account %q at epoch 0", acc.name))
+		a.closeWithProtocolError(fmt.Sprintf("the bridge attached account %q at epoch 0", acc.name))
 		return
 	}
 	if f.GetEpoch() <= acc.sessionEpoch {
@@ -385,7 +387,7 @@ func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 	kind := NoteAttached
 	if continues {
 		kind = NoteContinued
-		acc.comparedDue, a.session.comparedDue = true, true
+		acc.syncStatusPending, a.session.syncStatusPending = true, true
 		acc.emitPendingPolicy(a) // no survey follows a continued attach
 	}
 	a.emit(Note{What: kind, Account: acc.name, Epoch: acc.epoch})
@@ -394,45 +396,46 @@ func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 // becomeAttached requeues all unacknowledged changes under the new epoch. Comparisons resume if no other process
 // attached the account in the meantime. Otherwise every group is compared from scratch.
 func (acc *agentAccount) becomeAttached(a *Agent, epoch uint64, continues bool) {
-	acc.phase, acc.canResume, acc.epoch, acc.seq = phaseAttached, true, epoch, 0
-	before := acc.outbox.bytes
+	acc.phase, acc.canResume, acc.epoch, acc.lastSentSeq = phaseAttached, true, epoch, 0
+	before := acc.outbox.totalBytes
 	acc.outbox.requeue()
-	a.outboxBytes += acc.outbox.bytes - before
+	a.outboxBytes += acc.outbox.totalBytes - before
 	acc.pagingGroup, acc.resyncQueue = nil, nil
-	acc.emptyGroups = nil
+	acc.unreportedEmptyGroups = nil
 	if !continues {
-		acc.freshAttachAt = a.now
+		acc.lastFullAttachAt = a.now
 	}
-	acc.surveyReceived, acc.sendPartialLogical = acc.surveyReceived && continues, acc.sendPartialLogical && continues
-	acc.logicalDeadline = a.now.Add(a.cfg.LogicalWait)
+	acc.storedGroupsKnown, acc.sendIncompleteLogicalTypes = acc.storedGroupsKnown &&
+		continues, acc.sendIncompleteLogicalTypes && continues
+	acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait)
 	for _, g := range acc.groupList {
-		acc.clearWanted(g)
+		acc.clearRequestedItems(g)
 		g.reattach(a.now, continues)
 		if g.stage == stageUnknown {
 			g.nextCheckAt = time.Time{}
 		}
 	}
-	acc.scheduleLiveGroups(a)
-	if acc.sendPartialLogical {
-		acc.resendPartialLogical(a)
+	acc.scheduleCompleteGroups(a)
+	if acc.sendIncompleteLogicalTypes {
+		acc.resendIncompleteLogicalTypes(a)
 	}
 }
 
 // buildCompared returns the results of comparisons that finished before this session or needed no digest. It omits
 // groups that were never compared.
-func (acc *agentAccount) buildCompared() *linkv1.Compared {
-	report := &linkv1.Compared{Account: acc.name, Epoch: acc.epoch, Agreed: acc.emptyGroups}
-	acc.emptyGroups = nil
-	if !acc.comparedDue {
+func (acc *agentAccount) buildSyncStatus() *linkv1.Compared {
+	report := &linkv1.Compared{Account: acc.name, Epoch: acc.epoch, Agreed: acc.unreportedEmptyGroups}
+	acc.unreportedEmptyGroups = nil
+	if !acc.syncStatusPending {
 		return report
 	}
-	acc.comparedDue, report.Agreed = false, nil
+	acc.syncStatusPending, report.Agreed = false, nil
 	for _, g := range acc.groupList {
 		switch {
 		case g.confirmedInSync:
-			report.Agreed = append(report.Agreed, g.message)
+			report.Agreed = append(report.Agreed, g.protoGroup)
 		case g.stage != stageUnknown && g.stage != stageInSync:
-			report.Open = append(report.Open, g.message)
+			report.Open = append(report.Open, g.protoGroup)
 		}
 	}
 	return report
@@ -453,10 +456,10 @@ func (acc *agentAccount) handleDetached(a *Agent, f *linkv1.Detached) {
 
 // tick handles expired deadlines and schedules the groups whose periodic check is due.
 func (acc *agentAccount) tick(a *Agent) {
-	if !a.now.Before(acc.surveyDeadline) {
+	if !a.now.Before(acc.storedGroupsDeadline) {
 		acc.emitPendingPolicy(a)
 	}
-	acc.checkLogicalDeadline(a)
+	acc.checkLogicalTypesDeadline(a)
 	anyDue := false
 	for _, g := range acc.groupList {
 		if (g.stage == stageInSync || g.stage == stageBackoff) && !a.now.Before(g.nextCheckAt) {

@@ -9,13 +9,13 @@ import "time"
 
 // requestCatchUp asks the shell, at most once, to bring a type's records up to date. Derived groups need no request,
 // because they are compared only after their types have caught up.
-func (acc *agentAccount) requestCatchUp(a *Agent, g *group) {
+func (acc *agentAccount) requestCatchUp(a *Agent, g *groupSyncState) {
 	g.caughtUp = g.caughtUp || !a.cfg.CatchesUp || !acc.isObjectGroup(g)
 	if g.caughtUp || g.catchUpPending {
 		return
 	}
 	g.catchUpPending = true
-	a.emit(CatchUp{Account: acc.name, Type: g.key.typ, Since: g.catchUpTo})
+	a.emit(CatchUp{Account: acc.name, Type: g.key.typ, Since: g.catchUpTargetTime})
 }
 
 // CaughtUp completes a CatchUp action. Pass the action's Since as since.
@@ -25,32 +25,32 @@ func (a *Agent) CaughtUp(now time.Time, account, typ string, since time.Time) {
 	if acc == nil {
 		return
 	}
-	if g := acc.groups[groupKey{typ: typ}]; g != nil && g.catchUpPending && g.catchUpTo.Equal(since) {
+	if g := acc.groups[groupKey{typ: typ}]; g != nil && g.catchUpPending && g.catchUpTargetTime.Equal(since) {
 		g.catchUpPending, g.caughtUp = false, true
 		a.scheduleSend(acc)
 	}
 }
 
 // isObjectGroup reports whether a group holds the rows of a kind, as opposed to derived rows or links.
-func (acc *agentAccount) isObjectGroup(g *group) bool {
-	return g.key.rel == "" && !acc.logicalTypes[g.key.typ]
+func (acc *agentAccount) isObjectGroup(g *groupSyncState) bool {
+	return g.key.relType == "" && !acc.logicalTypes[g.key.typ]
 }
 
 // dependenciesCaughtUp reports whether all groups that g is derived from have caught up: the rows at both ends of a
 // link group, and the rows of all native kinds for a logical group.
-func (acc *agentAccount) dependenciesCaughtUp(g *group) bool {
+func (acc *agentAccount) dependenciesCaughtUp(g *groupSyncState) bool {
 	if acc.isObjectGroup(g) {
 		return true
 	}
-	for _, endType := range []string{g.key.typ, g.key.rel} {
+	for _, endType := range []string{g.key.typ, g.key.relType} {
 		if endType != "" && !acc.logicalTypes[endType] && !acc.isTypeCaughtUp(endType) {
 			return false
 		}
 	}
-	if acc.isLogical(g) {
+	if acc.dependsOnAllKinds(g) {
 		for typ := range acc.watchedTypes {
-			if rows := acc.groups[groupKey{typ: typ}]; rows != nil && acc.isObjectGroup(rows) && acc.isNative(typ) &&
-				!rows.caughtUp {
+			if rows := acc.groups[groupKey{typ: typ}]; rows != nil && acc.isObjectGroup(rows) &&
+				acc.createsLogicalRows(typ) && !rows.caughtUp {
 				return false
 			}
 		}
@@ -62,15 +62,15 @@ func (acc *agentAccount) dependenciesCaughtUp(g *group) bool {
 // otherwise never happen for a type that is not watched.
 func (acc *agentAccount) isTypeCaughtUp(typ string) bool {
 	rows := acc.ensureGroup(groupKey{typ: typ})
-	acc.scheduleIfLive(rows)
+	acc.scheduleIfComplete(rows)
 	return rows.caughtUp
 }
 
 // popResyncGroup dequeues the first group that is ready to send pages, or that is no longer live and must be compared
 // again. It returns nil if there is none.
-func (acc *agentAccount) popResyncGroup() *group {
+func (acc *agentAccount) popResyncGroup() *groupSyncState {
 	for i, g := range acc.resyncQueue {
-		if g.caughtUp || !acc.isLive(g) {
+		if g.caughtUp || !acc.isGroupComplete(g) {
 			acc.resyncQueue = append(acc.resyncQueue[:i:i], acc.resyncQueue[i+1:]...)
 			return g
 		}

@@ -15,11 +15,11 @@ import (
 const (
 	// minFrameLimit is the frame size that every bridge accepts. A 0.1.0 bridge accepts this much plus its maximum body
 	// size.
-	minFrameLimit = 4 << 20
+	minSupportedFrameBytes = 4 << 20
 	// frameOverhead reserves space for a frame's other fields and for compression overhead.
-	frameOverhead = 64 << 10
+	frameOverheadBytes = 64 << 10
 	// MaxDeclaredBytes limits the total DeclaredBytes of an agent's accounts.
-	MaxDeclaredBytes = MaxFrameBytes - frameOverhead
+	MaxDeclaredBytes = MaxFrameBytes - frameOverheadBytes
 )
 
 // DeclaredBytes returns the size of an account in the frame that declares it.
@@ -33,7 +33,7 @@ func (s *agentSession) maxFrameBytes() int {
 	case s.welcome == nil:
 		return MaxFrameBytes
 	case s.welcome.GetMaximumFrameBytes() == 0:
-		return min(minFrameLimit+int(s.welcome.GetMaximumBodyBytes()), MaxFrameBytes)
+		return min(minSupportedFrameBytes+int(s.welcome.GetMaximumBodyBytes()), MaxFrameBytes)
 	}
 	return min(int(s.welcome.GetMaximumFrameBytes()), MaxFrameBytes)
 }
@@ -53,7 +53,7 @@ func (a *Agent) accountsToDeclare(replaced map[string]bool) []*linkv1.Account {
 // applyDeclarationLimits excludes the accounts that exceed a limit. Dynamic accounts are excluded first, because other
 // agents can serve them.
 func (a *Agent) applyDeclarationLimits() {
-	accountsLeft, bytesLeft := limits.AccountsPerAgent, a.session.maxFrameBytes()-frameOverhead
+	accountsLeft, bytesLeft := limits.AccountsPerAgent, a.session.maxFrameBytes()-frameOverheadBytes
 	for _, name := range a.pendingRemovals {
 		bytesLeft -= len(name) + 5
 	}
@@ -90,12 +90,12 @@ func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 	if newlyExcluded {
 		acc.becomeStandby(a)
 		a.emit(Note{What: NoteRefused, Account: acc.name, Reason: problem})
-		a.rejectExcluded(acc)
+		a.rejectExcludedAccount(acc)
 	}
 }
 
 // rejectExcluded reports to the bridge why a dynamic account is not declared.
-func (a *Agent) rejectExcluded(acc *agentAccount) {
+func (a *Agent) rejectExcludedAccount(acc *agentAccount) {
 	if revision := acc.declaration.GetDynamic(); revision > 0 {
 		a.RejectAssignment(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
 	}
@@ -105,8 +105,8 @@ func (a *Agent) rejectExcluded(acc *agentAccount) {
 // does not have them.
 func (a *Agent) includeAccount(acc *agentAccount) {
 	if acc.excludedReason != "" {
-		acc.excludedReason, acc.factsDue = "", acc.facts != nil
-		a.session.factsDue = true
+		acc.excludedReason, acc.clusterInfoPending = "", acc.clusterInfo != nil
+		a.session.clusterInfoPending = true
 	}
 }
 
@@ -124,7 +124,7 @@ func (a *Agent) declaredAccount(name string) *agentAccount {
 func (a *Agent) handleAssign(assign *linkv1.Assign) {
 	acc := a.accounts[assign.GetAccount()]
 	if acc != nil && acc.excludedReason != "" && acc.declaration.GetDynamic() == assign.GetRevision() {
-		a.rejectExcluded(acc)
+		a.rejectExcludedAccount(acc)
 		return
 	}
 	a.emit(TakeAccount{Assign: assign})

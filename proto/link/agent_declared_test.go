@@ -77,7 +77,7 @@ func TestAgent_ExcludesAccountsOverLimits(t *testing.T) {
 		a, _ := newAgentWithAccounts(t, c.accounts, 0, c.bytes)
 		a.Connected(startTime)
 		frames, largest := drainSessionFrames(a)
-		if hello := frames[0].GetHello(); largest > minFrameLimit {
+		if hello := frames[0].GetHello(); largest > minSupportedFrameBytes {
 			t.Errorf("%s: a Hello of %d bytes", name, largest)
 		} else if !hello.GetAccountsFollow() {
 			frames = append(frames, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{

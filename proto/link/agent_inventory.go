@@ -11,8 +11,8 @@ import (
 
 // scheduleSend adds an attached account to the send queue.
 func (a *Agent) scheduleSend(acc *agentAccount) {
-	if !acc.queued && acc.phase == phaseAttached {
-		acc.queued = true
+	if !acc.inSendQueue && acc.phase == phaseAttached {
+		acc.inSendQueue = true
 		a.sendQueue.push(acc)
 	}
 }
@@ -21,27 +21,27 @@ func (a *Agent) scheduleSend(acc *agentAccount) {
 // served round-robin.
 func (a *Agent) NextInventory() *linkv1.InventoryUp {
 	s := a.session
-	if !s.isOpen() || s.drain != nil {
+	if !s.isOpen() || s.drainRequest != nil {
 		return nil
 	}
-	for s.credit > 0 {
+	for s.inventoryCredit > 0 {
 		acc, ok := a.sendQueue.pop()
 		if !ok {
 			return nil
 		}
-		acc.queued = false
+		acc.inSendQueue = false
 		if a.accounts[acc.name] != acc || acc.phase != phaseAttached {
 			continue
 		}
 		frame := acc.nextFrame(a)
-		if a.processWanted(acc) || frame != nil {
+		if a.processRequestedItems(acc) || frame != nil {
 			a.scheduleSend(acc)
 		}
 		if frame == nil {
 			continue
 		}
 		// The last frame may exceed the credit. Otherwise a change set larger than the window would block forever.
-		s.credit -= proto.Size(frame)
+		s.inventoryCredit -= proto.Size(frame)
 		return frame
 	}
 	return nil
@@ -49,7 +49,7 @@ func (a *Agent) NextInventory() *linkv1.InventoryUp {
 
 // nextFrame builds the account's next step. It returns nil if there is nothing to send.
 func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
-	frame := &linkv1.InventoryUp{Account: acc.name, Epoch: acc.epoch, Seq: acc.seq + 1}
+	frame := &linkv1.InventoryUp{Account: acc.name, Epoch: acc.epoch, Seq: acc.lastSentSeq + 1}
 	switch {
 	case acc.fillDigest(a, frame):
 	case acc.fillPage(a, frame):
@@ -58,7 +58,7 @@ func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	default:
 		return nil
 	}
-	acc.seq++
+	acc.lastSentSeq++
 	return frame
 }
 
@@ -67,16 +67,16 @@ func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 // digest if the group is empty in both the records and the survey.
 func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 	for _, g := range acc.groupList {
-		if g.stage != stageDue || g.unsentChanges > 0 || len(g.wanted) > 0 || acc.fetchingGroup == g ||
-			!acc.isLive(g) || a.cfg.CatchesUp && !acc.dependenciesCaughtUp(g) {
+		if g.stage != stageDue || g.unsentChanges > 0 || len(g.requestedItems) > 0 || acc.fetchingGroup == g ||
+			!acc.isGroupComplete(g) || a.cfg.CatchesUp && !acc.dependenciesCaughtUp(g) {
 			continue
 		}
 		digest := g.digest(acc.records)
-		if digest.GetCount() == 0 && acc.surveyReceived && !g.mayHaveRows {
+		if digest.GetCount() == 0 && acc.storedGroupsKnown && !g.mayHaveStoredRows {
 			g.becomeInSync(a)
-			g.confirmedInSync, g.mayHaveRows, g.caughtUp = true, true, true
-			acc.emptyGroups = append(acc.emptyGroups, g.message)
-			a.session.comparedDue = true
+			g.confirmedInSync, g.mayHaveStoredRows, g.caughtUp = true, true, true
+			acc.unreportedEmptyGroups = append(acc.unreportedEmptyGroups, g.protoGroup)
+			a.session.syncStatusPending = true
 			continue
 		}
 		frame.Step = &linkv1.InventoryUp_Digest{Digest: digest}
@@ -90,8 +90,8 @@ func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 // fillPage puts the next snapshot page into frame and reports whether it did. Pages and batches alternate, so that
 // neither starves the other.
 func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
-	if acc.lastSentPage && acc.outbox.unsentChanges > 0 {
-		acc.lastSentPage = false
+	if acc.lastFrameWasPage && acc.outbox.unsentChanges > 0 {
+		acc.lastFrameWasPage = false
 		return false
 	}
 	firstPage := false
@@ -100,7 +100,7 @@ func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 		if g == nil {
 			return false
 		}
-		if !acc.isLive(g) {
+		if !acc.isGroupComplete(g) {
 			g.becomeDue()
 			continue
 		}
@@ -111,7 +111,7 @@ func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 	page := g.nextPage(acc.records, a.cfg.PageEntries, firstPage)
 	frame.Step = &linkv1.InventoryUp_Page{Page: page}
 	acc.outbox.recordSent(frame.Seq, nil)
-	acc.lastSentPage = true
+	acc.lastFrameWasPage = true
 	if page.End {
 		g.becomePagesSent(acc, frame.Seq)
 	}
@@ -122,19 +122,19 @@ func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 // full, a small batch waits for more changes or for earlier steps to be acknowledged. Otherwise space would be freed,
 // and batches sent, one object at a time.
 func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
-	if a.outboxBytes > a.cfg.TotalBytes/2 && len(acc.outbox.unacked) > 0 &&
+	if a.outboxBytes > a.cfg.TotalBytes/2 && len(acc.outbox.unackedSteps) > 0 &&
 		acc.outbox.unsentBytes < a.cfg.BatchBytes/2 {
 		return false
 	}
 	for acc.outbox.unsentChanges > 0 {
-		before := acc.outbox.bytes
+		before := acc.outbox.totalBytes
 		sets := acc.outbox.takeBatch(a.cfg.BatchBytes, a.cfg.BatchChanges)
 		n := 0
 		for _, set := range sets {
-			acc.dropOversized(a, set)
+			acc.dropOversizedRows(a, set)
 			n += len(set.items)
 		}
-		a.outboxBytes += acc.outbox.bytes - before
+		a.outboxBytes += acc.outbox.totalBytes - before
 		if n == 0 {
 			continue
 		}
@@ -152,7 +152,7 @@ func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
 }
 
 // dropOversized removes bodies that exceed the bridge's size limit from a set. The rest of the set is still sent.
-func (acc *agentAccount) dropOversized(a *Agent, set *changeSet) {
+func (acc *agentAccount) dropOversizedRows(a *Agent, set *changeSet) {
 	maxBody := int(a.session.welcome.GetMaximumBodyBytes())
 	if maxBody == 0 || set.bytes <= maxBody {
 		return
@@ -164,21 +164,21 @@ func (acc *agentAccount) dropOversized(a *Agent, set *changeSet) {
 			continue
 		}
 		acc.outbox.dropItem(set, i)
-		acc.markRejected(a, it.group, rowKey(it.key.from), bodyHash(body),
+		acc.markRejected(a, it.group, rowEntryKey(it.key.from), bodyHash(body),
 			fmt.Sprintf("body of %d bytes exceeds the bridge's limit of %d", len(body), maxBody))
 	}
 }
 
 // markRejected records that an item cannot be stored. The item then counts as absent, so that the rest of its group can
 // be in sync and a complete snapshot deletes its outdated row.
-func (acc *agentAccount) markRejected(a *Agent, g *group, key string, hash uint64, reason string) {
-	if g.rejected == nil {
-		g.rejected = make(map[string]uint64)
+func (acc *agentAccount) markRejected(a *Agent, g *groupSyncState, key string, hash uint64, reason string) {
+	if g.rejectedItems == nil {
+		g.rejectedItems = make(map[string]uint64)
 	}
-	if len(g.rejected) < maxRejectedItems {
-		g.rejected[key] = hash
+	if len(g.rejectedItems) < maxRejectedItems {
+		g.rejectedItems[key] = hash
 	}
-	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.message, Key: key, Reason: reason})
+	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup, Key: key, Reason: reason})
 }
 
 // Unsettled counts what remains out of sync after all retries, across the accounts that this agent caches: groups that
@@ -189,10 +189,10 @@ func (a *Agent) Unsettled() (groups, items int) {
 			continue // the agent that caches the account reports these
 		}
 		for _, g := range acc.groupList {
-			if g.gaveUp {
+			if g.resyncFailed {
 				groups++
 			}
-			items += len(g.rejected)
+			items += len(g.rejectedItems)
 		}
 	}
 	return groups, items
@@ -200,34 +200,34 @@ func (a *Agent) Unsettled() (groups, items int) {
 
 // processWanted resolves requested items while the outbox has space. It rebuilds links and logical rows from the
 // records, and fetches object bodies. It reports whether there is more to send.
-func (a *Agent) processWanted(acc *agentAccount) (more bool) {
-	if acc.wantedCount == 0 {
-		acc.freeWanted()
+func (a *Agent) processRequestedItems(acc *agentAccount) (more bool) {
+	if acc.requestedItemCount == 0 {
+		acc.freeRequestQueues()
 		return false
 	}
 	if acc.phase != phaseAttached {
 		return false
 	}
 	for _, g := range acc.groupList {
-		for g.wantedQueue.len() > 0 && acc.outbox.unsentChanges < a.cfg.BatchChanges {
-			key, _ := g.wantedQueue.pop()
-			if _, ok := g.wanted[key]; !ok {
+		for g.requestQueue.len() > 0 && acc.outbox.unsentChanges < a.cfg.BatchChanges {
+			key, _ := g.requestQueue.pop()
+			if _, ok := g.requestedItems[key]; !ok {
 				continue
 			}
-			change, ok := acc.records.Change(g.message, key)
-			if !ok && g.key.rel == "" {
+			change, ok := acc.records.Change(g.protoGroup, key)
+			if !ok && g.key.relType == "" {
 				g.fetchQueue.push(key)
 				continue
 			}
-			delete(g.wanted, key)
-			acc.wantedCount--
+			delete(g.requestedItems, key)
+			acc.requestedItemCount--
 			// If the item no longer exists, its deletion was already queued as a change.
 			if ok {
-				acc.put(a, []*linkv1.Change{change}, time.Time{})
+				acc.enqueueChanges(a, []*linkv1.Change{change}, time.Time{})
 				more = true
 			}
 		}
-		if g.wantedQueue.len() > 0 {
+		if g.requestQueue.len() > 0 {
 			return more
 		}
 		if acc.fetchingGroup == nil && g.fetchQueue.len() > 0 && a.HasOutboxSpace(acc.name) {
@@ -237,16 +237,16 @@ func (a *Agent) processWanted(acc *agentAccount) (more bool) {
 	return more
 }
 
-func (acc *agentAccount) fetchBodies(a *Agent, g *group) {
+func (acc *agentAccount) fetchBodies(a *Agent, g *groupSyncState) {
 	var keys []string
 	for len(keys) < a.cfg.FetchKeys {
 		key, ok := g.fetchQueue.pop()
 		if !ok {
 			break
 		}
-		if _, ok := g.wanted[key]; ok {
-			delete(g.wanted, key)
-			acc.wantedCount--
+		if _, ok := g.requestedItems[key]; ok {
+			delete(g.requestedItems, key)
+			acc.requestedItemCount--
 			keys = append(keys, key)
 		}
 	}
@@ -260,6 +260,6 @@ func (acc *agentAccount) fetchDone(a *Agent, typ string) {
 	if acc.fetchingGroup != nil && acc.fetchingGroup.key.typ == typ {
 		acc.fetchingGroup = nil
 	}
-	a.processWanted(acc)
+	a.processRequestedItems(acc)
 	a.scheduleSend(acc)
 }

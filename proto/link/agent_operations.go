@@ -15,7 +15,7 @@ func (a *Agent) ReceivedOperation(now time.Time, frame *linkv1.OperationDown) {
 	a.session.liveness.recordFrame(a.now)
 	l, id := &a.ledger, frame.GetId()
 	if id == "" {
-		a.protocolError("the bridge sent an operation frame without an ID")
+		a.closeWithProtocolError("the bridge sent an operation frame without an ID")
 		return
 	}
 	switch f := frame.GetFrame().(type) {

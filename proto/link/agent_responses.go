@@ -18,7 +18,7 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.InventoryDown_Credit:
 		window := clampInt(s.welcome.GetInventoryCredit())
-		s.credit = min(s.credit+clampInt(f.Credit.GetBytes()), window)
+		s.inventoryCredit = min(s.inventoryCredit+clampInt(f.Credit.GetBytes()), window)
 	case *linkv1.InventoryDown_Ack:
 		if acc := a.attachedAccount(f.Ack.GetAccount(), f.Ack.GetEpoch()); acc != nil {
 			acc.acknowledge(a, f.Ack.GetSeq())
@@ -27,11 +27,11 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 		if acc := a.attachedAccount(f.Verdict.GetAccount(), f.Verdict.GetEpoch()); acc != nil {
 			// A verdict implicitly acknowledges its step.
 			acc.acknowledge(a, f.Verdict.GetSeq())
-			acc.handleVerdict(a, f.Verdict)
+			acc.handleDigestResult(a, f.Verdict)
 		}
 	case *linkv1.InventoryDown_Want:
 		if acc := a.attachedAccount(f.Want.GetAccount(), f.Want.GetEpoch()); acc != nil {
-			acc.handleWant(a, f.Want)
+			acc.handleItemRequest(a, f.Want)
 		}
 	case *linkv1.InventoryDown_Rejected:
 		if acc := a.attachedAccount(f.Rejected.GetAccount(), f.Rejected.GetEpoch()); acc != nil {
@@ -52,31 +52,31 @@ func (a *Agent) attachedAccount(account string, epoch uint64) *agentAccount {
 
 // acknowledge removes committed changes from the outbox. That frees space, so the shell may resume reading its watch.
 func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
-	if seq > acc.seq {
-		a.protocolError(fmt.Sprintf("the bridge acknowledged step %d of account %q, but only %d were sent", seq, acc.name,
-			acc.seq))
+	if seq > acc.lastSentSeq {
+		a.closeWithProtocolError(fmt.Sprintf("the bridge acknowledged step %d of account %q, but only %d were sent", seq, acc.name,
+			acc.lastSentSeq))
 		return
 	}
-	before := acc.outbox.bytes
+	before := acc.outbox.totalBytes
 	var latencies []time.Duration
 	acc.outbox.ack(seq, func(readAt time.Time) { latencies = append(latencies, max(a.now.Sub(readAt), 0)) })
 	if len(latencies) > 0 {
 		a.emit(Committed{Account: acc.name, Waits: latencies})
 	}
-	a.outboxBytes += acc.outbox.bytes - before
+	a.outboxBytes += acc.outbox.totalBytes - before
 	for _, g := range acc.groupList {
 		if g.stage == stagePagesSent && g.lastPageSeq <= seq {
 			// The bridge has requested every item that it needs. The next digest is sent after all of those items.
 			g.becomeDue()
 		}
 	}
-	a.processWanted(acc)
+	a.processRequestedItems(acc)
 	a.scheduleSend(acc)
 	a.closeIfDrained()
 }
 
 // groupAwaitingVerdict returns the group whose digest was sent as step seq and has no verdict yet, or nil.
-func (acc *agentAccount) groupAwaitingVerdict(seq uint64) *group {
+func (acc *agentAccount) groupAwaitingDigestResult(seq uint64) *groupSyncState {
 	for _, g := range acc.groupList {
 		if g.stage == stageDigestSent && g.digestSeq == seq {
 			return g
@@ -86,12 +86,12 @@ func (acc *agentAccount) groupAwaitingVerdict(seq uint64) *group {
 }
 
 // handleVerdict processes the bridge's response to a digest.
-func (acc *agentAccount) handleVerdict(a *Agent, v *linkv1.Verdict) {
-	g := acc.groupAwaitingVerdict(v.GetSeq())
+func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
+	g := acc.groupAwaitingDigestResult(v.GetSeq())
 	if g == nil {
 		return
 	}
-	note := Note{Account: acc.name, Epoch: acc.epoch, Group: g.message}
+	note := Note{Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup}
 	switch {
 	case v.GetEqual():
 		g.becomeInSync(a)
@@ -114,93 +114,93 @@ func (acc *agentAccount) handleVerdict(a *Agent, v *linkv1.Verdict) {
 }
 
 // handleSurvey records which groups have rows in the tables.
-func (acc *agentAccount) handleSurvey(a *Agent, s *linkv1.Survey) {
+func (acc *agentAccount) handleStoredGroups(a *Agent, s *linkv1.Survey) {
 	for _, surveyed := range s.GetGroups() {
-		if key := groupOf(surveyed); acc.groups[key] != nil || key.typ != "" && len(acc.groupList) < maxGroups {
-			acc.ensureGroup(key).mayHaveRows = true
+		if key := groupKeyOf(surveyed); acc.groups[key] != nil || key.typ != "" && len(acc.groupList) < maxGroups {
+			acc.ensureGroup(key).mayHaveStoredRows = true
 		}
 	}
-	acc.surveyReceived = true
-	acc.scheduleLiveGroups(a)
+	acc.storedGroupsKnown = true
+	acc.scheduleCompleteGroups(a)
 	acc.emitPendingPolicy(a)
 }
 
 // handleWant queues the items that the bridge requests. A request without keys asks for a comparison of the group.
-func (acc *agentAccount) handleWant(a *Agent, w *linkv1.Want) {
-	key := groupOf(w.GetGroup())
+func (acc *agentAccount) handleItemRequest(a *Agent, w *linkv1.Want) {
+	key := groupKeyOf(w.GetGroup())
 	if acc.groups[key] == nil && (key.typ == "" || len(acc.groupList) >= maxGroups) {
 		return
 	}
 	g := acc.ensureGroup(key)
 	if len(w.GetKeys()) == 0 {
-		g.mayHaveRows = true
+		g.mayHaveStoredRows = true
 		if g.stage == stageInSync || g.stage == stageBackoff {
 			g.becomeUnknown(a.now)
 		}
-		acc.scheduleLiveGroups(a)
+		acc.scheduleCompleteGroups(a)
 		return
 	}
-	if acc.wantedCount+len(w.GetKeys()) > maxWantedItems {
-		a.protocolError(fmt.Sprintf("the bridge requested more than %d items of account %q", maxWantedItems, acc.name))
+	if acc.requestedItemCount+len(w.GetKeys()) > maxRequestedItems {
+		a.closeWithProtocolError(fmt.Sprintf("the bridge requested more than %d items of account %q", maxRequestedItems, acc.name))
 		return
 	}
 	inFlight := acc.inFlightKeys(g)
 	for _, k := range w.GetKeys() {
 		_, sent := inFlight[k]
-		if _, rejected := g.rejected[k]; !rejected && !sent {
-			acc.addWanted(g, k)
+		if _, rejected := g.rejectedItems[k]; !rejected && !sent {
+			acc.addRequestedItem(g, k)
 		}
 	}
-	a.processWanted(acc)
+	a.processRequestedItems(acc)
 	a.scheduleSend(acc)
 }
 
 // freeWanted frees the maps and queues of wanted items once they are empty, because they never shrink.
-func (acc *agentAccount) freeWanted() {
-	if !acc.wantedAllocated {
+func (acc *agentAccount) freeRequestQueues() {
+	if !acc.requestQueuesAllocated {
 		return
 	}
-	acc.wantedAllocated = false
+	acc.requestQueuesAllocated = false
 	for _, g := range acc.groupList {
-		acc.clearWanted(g)
+		acc.clearRequestedItems(g)
 	}
 }
 
 // addWanted marks an item as requested by the bridge.
-func (acc *agentAccount) addWanted(g *group, key string) {
-	if g.wanted == nil {
-		g.wanted = make(map[string]struct{})
+func (acc *agentAccount) addRequestedItem(g *groupSyncState, key string) {
+	if g.requestedItems == nil {
+		g.requestedItems = make(map[string]struct{})
 	}
-	if _, duplicate := g.wanted[key]; duplicate {
+	if _, duplicate := g.requestedItems[key]; duplicate {
 		return
 	}
-	g.wanted[key] = struct{}{}
-	g.wantedQueue.push(key)
-	acc.wantedCount++
-	acc.wantedAllocated = true
+	g.requestedItems[key] = struct{}{}
+	g.requestQueue.push(key)
+	acc.requestedItemCount++
+	acc.requestQueuesAllocated = true
 }
 
 // inFlightKeys returns the keys of a group's rows whose newest state is unsent or unacknowledged. Resending those rows
 // would be redundant.
-func (acc *agentAccount) inFlightKeys(g *group) map[string]struct{} {
-	if g.key.rel != "" {
+func (acc *agentAccount) inFlightKeys(g *groupSyncState) map[string]struct{} {
+	if g.key.relType != "" {
 		return nil
 	}
 	keys := make(map[string]struct{})
-	acc.outbox.forEachItem(g, func(it *outboxItem) { keys[rowKey(it.key.from)] = struct{}{} })
+	acc.outbox.forEachItem(g, func(it *outboxItem) { keys[rowEntryKey(it.key.from)] = struct{}{} })
 	return keys
 }
 
 // handleRejected processes the bridge's report that an item cannot be stored. The report applies only to the state that
 // was sent, which is still unacknowledged.
 func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
-	g := acc.groups[groupOf(r.GetGroup())]
+	g := acc.groups[groupKeyOf(r.GetGroup())]
 	if g == nil {
 		return
 	}
-	if g.key.rel != "" {
+	if g.key.relType != "" {
 		hash, ok := linkHash(r.GetKey())
-		if _, exists := acc.records.Change(g.message, r.GetKey()); ok && exists {
+		if _, exists := acc.records.Change(g.protoGroup, r.GetKey()); ok && exists {
 			acc.markRejected(a, g, r.GetKey(), hash, r.GetReason())
 		}
 		return
@@ -210,7 +210,7 @@ func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 	var sent *linkv1.Change
 	states := 0
 	acc.outbox.forEachItem(g, func(it *outboxItem) {
-		if rowKey(it.key.from) == r.GetKey() {
+		if rowEntryKey(it.key.from) == r.GetKey() {
 			sent = it.change
 			states++
 		}
@@ -221,6 +221,6 @@ func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 }
 
 func (acc *agentAccount) isUnsent(k *linkv1.Key) bool {
-	_, ok := acc.outbox.index[itemKey{from: nameOf(k)}]
+	_, ok := acc.outbox.index[itemKey{from: rowNameOf(k)}]
 	return ok
 }

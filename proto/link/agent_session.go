@@ -11,23 +11,23 @@ import (
 
 // agentSession is the agent's side of one session.
 type agentSession struct {
-	liveness liveness
-	welcome  *linkv1.Welcome
-	credit   int
-	helloDue bool
+	liveness        livenessTracker
+	welcome         *linkv1.Welcome
+	inventoryCredit int
+	helloPending    bool
 	// declareDue is true if the accounts changed since they were last declared. factsDue and comparedDue are true if
 	// any account has facts or comparison results to send.
-	declareDue bool
+	declarationPending bool
 	// replacedAccounts holds the accounts whose records were replaced after they were declared. They are withdrawn and
 	// then declared again, so that the bridge reattaches them.
-	replacedAccounts map[string]bool
-	factsDue         bool
-	comparedDue      bool
-	heartbeatDue     bool
-	goodbyeDue       bool
-	drain            *linkv1.Drain
-	drainDeadline    time.Time
-	ended            bool
+	replacedAccounts   map[string]bool
+	clusterInfoPending bool
+	syncStatusPending  bool
+	heartbeatPending   bool
+	goodbyePending     bool
+	drainRequest       *linkv1.Drain
+	drainDeadline      time.Time
+	ended              bool
 	// pendingRejections holds unsent rejections of dynamic accounts.
 	pendingRejections []*linkv1.Assigned
 }
@@ -37,12 +37,12 @@ func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s
 // Connected starts a session. Call it when a session stream has been opened.
 func (a *Agent) Connected(now time.Time) {
 	a.advanceClock(now)
-	a.session = &agentSession{helloDue: true, factsDue: true}
+	a.session = &agentSession{helloPending: true, clusterInfoPending: true}
 	// WelcomeWait serves as the timeout until Welcome provides the heartbeat settings.
 	a.session.liveness.reset(a.now, 0, a.cfg.WelcomeWait)
 	for _, acc := range a.accountList {
 		acc.disconnect()
-		acc.factsDue = acc.facts != nil
+		acc.clusterInfoPending = acc.clusterInfo != nil
 	}
 	a.ledger.disconnect()
 }
@@ -67,7 +67,7 @@ func (a *Agent) Goodbye(now time.Time, reason string) {
 	a.shutdownReason = reason
 	a.ledger.shutdown(reason)
 	if a.session != nil {
-		a.session.goodbyeDue = true
+		a.session.goodbyePending = true
 	}
 	a.closeIfDrained()
 }
@@ -95,16 +95,16 @@ func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 	}
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.SessionDown_Welcome:
-		a.protocolError("the bridge sent a second welcome")
+		a.closeWithProtocolError("the bridge sent a second welcome")
 	case *linkv1.SessionDown_Verdict:
-		a.receiveVerdict(f.Verdict)
+		a.receiveAccountDecision(f.Verdict)
 	case *linkv1.SessionDown_Attached:
 		if acc := a.declaredAccount(f.Attached.GetAccount()); acc != nil {
 			acc.handleAttached(a, f.Attached)
 		}
 	case *linkv1.SessionDown_Survey:
 		if acc := a.attachedAccount(f.Survey.GetAccount(), f.Survey.GetEpoch()); acc != nil {
-			acc.handleSurvey(a, f.Survey)
+			acc.handleStoredGroups(a, f.Survey)
 		}
 	case *linkv1.SessionDown_Detached:
 		if acc := a.declaredAccount(f.Detached.GetAccount()); acc != nil {
@@ -125,7 +125,7 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 	s := a.session
 	switch bridge := Capability(w.GetCapability()); {
 	case w == nil:
-		a.protocolError("the bridge's first frame was neither welcome nor close")
+		a.closeWithProtocolError("the bridge's first frame was neither welcome nor close")
 		return
 	case bridge < a.cfg.MinimumCapability:
 		a.endSession(Disconnect{Code: linkv1.Close_CODE_REFUSED, Final: true, Reason: fmt.Sprintf(
@@ -139,16 +139,16 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 		return
 	}
 	s.welcome = w
-	s.credit = clampInt(w.GetInventoryCredit())
+	s.inventoryCredit = clampInt(w.GetInventoryCredit())
 	s.liveness.reset(a.now, fromMilliseconds(uint64(w.GetHeartbeatIntervalMs())),
 		fromMilliseconds(uint64(w.GetSilenceMs())))
-	s.declareDue = s.declareDue || len(a.pendingRemovals) > 0
+	s.declarationPending = s.declarationPending || len(a.pendingRemovals) > 0
 	a.emit(OpenStreams{Secret: w.GetSessionSecret()})
 }
 
 // receiveVerdict handles the registry's decision on one account. If the account is accepted, an Attached frame follows
 // unless another agent caches it.
-func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
+func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 	if v.GetRemoved() {
 		a.pendingRemovals = removeName(a.pendingRemovals, v.GetAccount())
 		return
@@ -178,10 +178,10 @@ func (a *Agent) receiveVerdict(v *linkv1.AccountVerdict) {
 }
 
 func (a *Agent) receiveDrain(d *linkv1.Drain) {
-	if a.session.drain != nil {
+	if a.session.drainRequest != nil {
 		return
 	}
-	a.session.drain = d
+	a.session.drainRequest = d
 	a.session.drainDeadline = a.now.Add(fromMilliseconds(uint64(d.GetGraceMs())))
 	a.emit(Note{What: NoteDraining, Reason: d.GetReason()})
 	a.closeIfDrained()
@@ -192,26 +192,26 @@ func (a *Agent) receiveDrain(d *linkv1.Drain) {
 // the next session.
 func (a *Agent) closeIfDrained() {
 	s := a.session
-	if s == nil || s.ended || (s.drain == nil && a.shutdownReason == "") {
+	if s == nil || s.ended || (s.drainRequest == nil && a.shutdownReason == "") {
 		return
 	}
 	d := Disconnect{Code: linkv1.Close_CODE_DRAINED, Reason: a.shutdownReason}
-	if s.drain != nil {
-		d.Addresses = s.drain.GetAddresses()
-		d.Reason = s.drain.GetReason()
+	if s.drainRequest != nil {
+		d.Addresses = s.drainRequest.GetAddresses()
+		d.Reason = s.drainRequest.GetReason()
 	}
 	// An operation that the bridge sent before it read Goodbye may still be in flight, so wait for the bridge to drain
 	// or close the session.
-	drained := s.drain != nil && a.ledger.isIdle() && a.allAcknowledged()
-	if !s.isOpen() || drained || s.drain != nil && !a.now.Before(s.drainDeadline) {
-		s.goodbyeDue = true
+	drained := s.drainRequest != nil && a.ledger.isIdle() && a.allAcknowledged()
+	if !s.isOpen() || drained || s.drainRequest != nil && !a.now.Before(s.drainDeadline) {
+		s.goodbyePending = true
 		a.endSession(d)
 	}
 }
 
 func (a *Agent) allAcknowledged() bool {
 	for _, acc := range a.accountList {
-		if acc.phase == phaseAttached && len(acc.outbox.unacked) > 0 {
+		if acc.phase == phaseAttached && len(acc.outbox.unackedSteps) > 0 {
 			return false
 		}
 	}
@@ -229,12 +229,12 @@ func (a *Agent) tickSession() {
 			Reason: fmt.Sprintf("no data received from the bridge for %s", a.now.Sub(s.liveness.lastReceivedAt))})
 		return
 	}
-	s.heartbeatDue = s.heartbeatDue || s.liveness.tryHeartbeat(a.now)
+	s.heartbeatPending = s.heartbeatPending || s.liveness.tryHeartbeat(a.now)
 	a.closeIfDrained()
 }
 
 // protocolError ends the session because the bridge violated the protocol.
-func (a *Agent) protocolError(reason string) {
+func (a *Agent) closeWithProtocolError(reason string) {
 	a.endSession(Disconnect{Code: linkv1.Close_CODE_PROTOCOL, Reason: reason})
 }
 
@@ -254,22 +254,22 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 	switch {
 	case s == nil:
 		return nil
-	case s.helloDue && !s.ended:
-		s.helloDue = false
+	case s.helloPending && !s.ended:
+		s.helloPending = false
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: a.buildHello()}}
 	case s.welcome == nil:
 		return nil
-	case s.heartbeatDue && !s.ended:
-		s.heartbeatDue = false
+	case s.heartbeatPending && !s.ended:
+		s.heartbeatPending = false
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{
-			Number: s.liveness.heartbeats}}}
-	case len(s.replacedAccounts) > 0 && s.declareDue && !s.ended:
+			Number: s.liveness.heartbeatCount}}}
+	case len(s.replacedAccounts) > 0 && s.declarationPending && !s.ended:
 		list := &linkv1.Accounts{Accounts: a.accountsToDeclare(s.replacedAccounts), Removed: append([]string(nil),
 			a.pendingRemovals...)}
 		s.replacedAccounts = nil
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: list}}
-	case s.declareDue && !s.ended:
-		s.declareDue = false
+	case s.declarationPending && !s.ended:
+		s.declarationPending = false
 		list := &linkv1.Accounts{Accounts: a.accountsToDeclare(nil), Removed: append([]string(nil),
 			a.pendingRemovals...)}
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: list}}
@@ -277,31 +277,31 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 		var rejection *linkv1.Assigned
 		rejection, s.pendingRejections = s.pendingRejections[0], s.pendingRejections[1:]
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: rejection}}
-	case s.goodbyeDue:
-		s.goodbyeDue = false
+	case s.goodbyePending:
+		s.goodbyePending = false
 		reason := a.shutdownReason
 		if reason == "" {
 			reason = "drained"
 		}
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{Reason: reason}}}
-	case s.factsDue && !s.ended:
-		if facts := a.nextFacts(); facts != nil {
+	case s.clusterInfoPending && !s.ended:
+		if facts := a.nextClusterInfoFrame(); facts != nil {
 			return facts
 		}
 	}
-	if s.comparedDue && !s.ended {
-		return a.nextCompared()
+	if s.syncStatusPending && !s.ended {
+		return a.nextSyncStatusFrame()
 	}
 	return nil
 }
 
-func (a *Agent) nextCompared() *linkv1.SessionUp {
+func (a *Agent) nextSyncStatusFrame() *linkv1.SessionUp {
 	for _, acc := range a.accountList {
-		if acc.comparedDue || len(acc.emptyGroups) > 0 {
-			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: acc.buildCompared()}}
+		if acc.syncStatusPending || len(acc.unreportedEmptyGroups) > 0 {
+			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: acc.buildSyncStatus()}}
 		}
 	}
-	a.session.comparedDue = false
+	a.session.syncStatusPending = false
 	return nil
 }
 
@@ -319,14 +319,14 @@ func (a *Agent) RejectAssignment(now time.Time, rejection *linkv1.Assigned) {
 	}
 }
 
-func (a *Agent) nextFacts() *linkv1.SessionUp {
+func (a *Agent) nextClusterInfoFrame() *linkv1.SessionUp {
 	for _, acc := range a.accountList {
-		if acc.factsDue {
-			acc.factsDue = false
-			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: acc.facts}}
+		if acc.clusterInfoPending {
+			acc.clusterInfoPending = false
+			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: acc.clusterInfo}}
 		}
 	}
-	a.session.factsDue = false
+	a.session.clusterInfoPending = false
 	return nil
 }
 
@@ -342,20 +342,21 @@ func (a *Agent) buildHello() *linkv1.Hello {
 		Agent:             a.cfg.Agent,
 		Accounts:          a.accountsToDeclare(nil),
 	}
-	a.session.declareDue, a.session.replacedAccounts = false, nil
+	a.session.declarationPending, a.session.replacedAccounts = false, nil
 	for _, acc := range a.accountList {
 		if acc.epoch > 0 {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: acc.name, Epoch: acc.epoch, Anew: !acc.canResume})
 		}
 	}
 	// Include departed accounts, because they may return during the session.
-	for _, name := range sortedNames(a.previousEpochs) {
+	for _, name := range sortedNames(a.removedAccountEpochs) {
 		if a.accounts[name] == nil {
-			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.previousEpochs[name], Anew: true})
+			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.removedAccountEpochs[name],
+				Anew: true})
 		}
 	}
 	if proto.Size(h) > a.cfg.HelloBytes {
-		h.Accounts, h.AccountsFollow, a.session.declareDue = nil, true, true
+		h.Accounts, h.AccountsFollow, a.session.declarationPending = nil, true, true
 	}
 	return h
 }

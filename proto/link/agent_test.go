@@ -49,13 +49,13 @@ func TestAgent_LimitsPreviousEpochsInHello(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 3 * maxPreviousEpochs {
+	for i := range 3 * maxRemovedAccountEpochs {
 		acc := newAgentAccount(nil, &a.cfg)
 		acc.name, acc.epoch = fmt.Sprintf("a%d", i), 1
-		acc.remove(a)
+		acc.stopServing(a)
 	}
 	a.Connected(startTime)
-	if n := len(a.NextSession().GetHello().GetResumes()); n != maxPreviousEpochs {
+	if n := len(a.NextSession().GetHello().GetResumes()); n != maxRemovedAccountEpochs {
 		t.Errorf("its Hello names %d accounts that left", n)
 	}
 }
@@ -74,8 +74,8 @@ func TestAgent_UsesDefaultIntervalForMonitoredTypes(t *testing.T) {
 		}
 		a.Connected(startTime)
 		a.ReceivedSession(startTime, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
-		g := &group{key: groupKey{typ: appType}}
-		if next := g.nextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
+		g := &groupSyncState{key: groupKey{typ: appType}}
+		if next := g.computeNextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
 			t.Errorf("with monitored types %q, the next check is after %s", c.overseen, next)
 		}
 	}
@@ -180,7 +180,7 @@ func TestAgent_PassesCloseDetailsToShell(t *testing.T) {
 func TestAgent_DisconnectsOnProtocolError(t *testing.T) {
 	attached := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: "prod",
 		Epoch: 1}}}
-	keys := make([]string, maxWantedItems+1)
+	keys := make([]string, maxRequestedItems+1)
 	for want, feed := range map[string]func(a *Agent, now time.Time){
 		"second welcome": func(a *Agent, now time.Time) {
 			a.ReceivedSession(now, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{}}})
@@ -197,7 +197,7 @@ func TestAgent_DisconnectsOnProtocolError(t *testing.T) {
 		"requested more than": func(a *Agent, now time.Time) {
 			a.ReceivedInventory(now,
 				&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{Account: "prod", Epoch: 1,
-					Group: podGroup.message(), Keys: keys}}})
+					Group: podGroup.toProto(), Keys: keys}}})
 		},
 		"without an ID": func(a *Agent, now time.Time) { a.ReceivedOperation(now, &linkv1.OperationDown{}) },
 	} {

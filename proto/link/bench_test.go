@@ -21,8 +21,8 @@ func newChangeSets(n int) [][]*linkv1.Change {
 // BenchmarkOutbox measures putting, taking and acknowledging one change set.
 func BenchmarkOutbox(b *testing.B) {
 	sets := newChangeSets(1024)
-	box, g := outbox{maxSetBytes: maxChangeSetBytes}, &group{}
-	groups := func(itemKey) *group { return g }
+	box, g := outbox{maxSetBytes: maxChangeSetBytes}, &groupSyncState{}
+	groups := func(itemKey) *groupSyncState { return g }
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		box.put(sets[i%len(sets)], time.Time{}, groups)
@@ -69,12 +69,12 @@ func BenchmarkSnapshot(b *testing.B) {
 	for i := range list {
 		list[i] = &linkv1.Entry{Key: fmt.Sprintf("ns/pod-%06d", i), Hash: uint64(i)}
 	}
-	var s *snapshot
+	var s *snapshotDiff
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		at := i % (entries / page) * page
 		if at == 0 {
-			s = &snapshot{changedKeys: map[string]struct{}{}}
+			s = &snapshotDiff{changedKeys: map[string]struct{}{}}
 			s.load(list)
 		}
 		s.diffPage(&linkv1.Page{Entries: list[at : at+page], End: at+page == entries})

@@ -99,7 +99,7 @@ func (c *BridgeConfig) validateAndDefault() error {
 type Bridge struct {
 	cfg       BridgeConfig
 	now       time.Time
-	liveness  liveness
+	liveness  livenessTracker
 	expiresAt time.Time // when the session reaches its maximum age
 
 	agent *linkv1.Agent
@@ -112,24 +112,24 @@ type Bridge struct {
 	// awaitingAccounts is true if the agent's accounts follow its Hello and have not arrived yet.
 	awaitingAccounts bool
 
-	accounts    map[string]*bridgeAccount
-	accountList []*bridgeAccount
-	resumes     map[string]*linkv1.Resume
+	accounts     map[string]*bridgeAccount
+	accountList  []*bridgeAccount
+	resumePoints map[string]*linkv1.Resume
 	// factBytes is the total size of the latest facts of all accounts.
-	factBytes int
+	clusterInfoBytes int
 	// pendingRemovals lists the removed accounts that the registry has not confirmed. declaring is true while a Declare
 	// is in progress, and redeclare is true if another Declare must follow it.
-	pendingRemovals      []string
-	declaring, redeclare bool
-	declareRetry         retryTimer
+	pendingRemovals                  []string
+	declareInProgress, declareQueued bool
+	declareRetry                     retryTimer
 
 	// creditUsed is how much of its window the agent has used. creditOwed is how much the next Credit frame can return.
-	creditUsed, creditOwed int
+	creditUsed, creditToReturn int
 	// pendingWriteBytes holds the size of each write that has no result yet, including writes from earlier attaches.
 	pendingWriteBytes map[writeKey]int
 	activeResyncs     int
 	// permitQueue holds the groups that wait for a free resync slot.
-	permitQueue queue[permitRequest]
+	permitQueue queue[resyncPermitRequest]
 
 	sessionFrames   queue[*linkv1.SessionDown]
 	inventoryFrames queue[*linkv1.InventoryDown]
@@ -150,7 +150,7 @@ func NewBridge(now time.Time, cfg BridgeConfig) (*Bridge, error) {
 		cfg:               cfg,
 		now:               now,
 		accounts:          make(map[string]*bridgeAccount),
-		resumes:           make(map[string]*linkv1.Resume),
+		resumePoints:      make(map[string]*linkv1.Resume),
 		pendingWriteBytes: make(map[writeKey]int),
 	}
 	b.liveness.reset(now, 0, cfg.HelloWait)

@@ -9,14 +9,14 @@ import (
 
 // bridgeAccount is the bridge's side of one account in one session.
 type bridgeAccount struct {
-	name                 string
-	declaration          *linkv1.Account
-	hasVerdict, accepted bool
+	name                  string
+	declaration           *linkv1.Account
+	hasDecision, accepted bool
 	// verdict is the last verdict sent to the agent.
-	verdict      *linkv1.AccountVerdict
-	pendingFacts *linkv1.Facts
+	lastDecision       *linkv1.AccountVerdict
+	pendingClusterInfo *linkv1.Facts
 	// factBytes is the size of the account's latest facts.
-	factBytes int
+	clusterInfoBytes int
 
 	phase       attachPhase
 	attachRetry retryTimer
@@ -25,21 +25,21 @@ type bridgeAccount struct {
 	lastEpoch, epoch uint64
 	// needsFreshAttach is true if the agent has no state from an earlier attach, regardless of the fence. The agent
 	// then waits for a survey.
-	needsFreshAttach bool
+	needsFullAttach bool
 
 	// nextSeq is the expected sequence number of the next step. ackedSeq is that of the last committed and acknowledged
 	// step.
 	nextSeq, ackedSeq uint64
-	steps             queue[inventoryStep]
+	queuedSteps       queue[inventoryStep]
 	// writes holds the writes in progress, oldest first.
-	writes []pendingWrite
+	pendingWrites []pendingWrite
 	// blockingStep is the step that is waiting for a database result. Later steps are not processed until it completes.
 	blockingStep inventoryStep
 	// snapshot is the state of the snapshot that the agent is sending, if any.
-	snapshot *snapshot
-	groups   map[groupKey]*comparison
+	snapshot    *snapshotDiff
+	comparisons map[groupKey]*groupComparison
 	// surveyRetry schedules the retry of a failed ReadGroups.
-	surveyRetry retryTimer
+	readGroupsRetry retryTimer
 }
 
 // inventoryStep is an inventory frame that has not been processed yet.
@@ -54,7 +54,7 @@ type pendingWrite struct {
 }
 
 func newBridgeAccount(name string, resume *linkv1.Resume) *bridgeAccount {
-	return &bridgeAccount{name: name, lastEpoch: resume.GetEpoch(), needsFreshAttach: resume.GetAnew()}
+	return &bridgeAccount{name: name, lastEpoch: resume.GetEpoch(), needsFullAttach: resume.GetAnew()}
 }
 
 func sortedNames[T any](accounts map[string]T) []string {
@@ -139,7 +139,7 @@ func (acc *bridgeAccount) becomeWaiting() { acc.phase = phaseWaiting }
 // becomeStandby instructs the agent to maintain its records without sending changes, until AttachAgain is called.
 func (b *Bridge) becomeStandby(acc *bridgeAccount, reason string) {
 	acc.attachRetry.reset()
-	acc.phase, acc.needsFreshAttach = phaseStandby, true
+	acc.phase, acc.needsFullAttach = phaseStandby, true
 	b.sendSession(detachedFrame(acc.name, 0, reason))
 	b.emit(Note{What: NoteStandby, Account: acc.name, Reason: reason})
 }
@@ -159,8 +159,8 @@ func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
 	acc.phase = phaseAttached
 	acc.epoch, acc.lastEpoch = r.Epoch, r.Epoch
 	acc.nextSeq, acc.ackedSeq = 1, 0
-	continues := r.Continues && !acc.needsFreshAttach
-	acc.needsFreshAttach = false
+	continues := r.Continues && !acc.needsFullAttach
+	acc.needsFullAttach = false
 	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{
 		Account: acc.name, Epoch: r.Epoch, Continues: continues}}})
 	note := Note{What: NoteAttached, Account: acc.name, Epoch: r.Epoch}
@@ -181,36 +181,36 @@ func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 	if previousPhase != phaseAttached {
 		return
 	}
-	for s, ok := acc.steps.pop(); ok; s, ok = acc.steps.pop() {
-		b.creditOwed += s.bytes
+	for s, ok := acc.queuedSteps.pop(); ok; s, ok = acc.queuedSteps.pop() {
+		b.creditToReturn += s.bytes
 	}
-	b.creditOwed += acc.blockingStep.bytes
-	for _, key := range sortedGroups(acc.groups) {
-		b.releasePermit(acc.groups[key])
+	b.creditToReturn += acc.blockingStep.bytes
+	for _, key := range sortedGroupKeys(acc.comparisons) {
+		b.releasePermit(acc.comparisons[key])
 	}
 	epoch := acc.epoch
 	*acc = bridgeAccount{
-		name:        acc.name,
-		declaration: acc.declaration,
-		hasVerdict:  acc.hasVerdict,
-		accepted:    acc.accepted,
-		verdict:     acc.verdict,
-		lastEpoch:   acc.lastEpoch,
-		attachRetry: acc.attachRetry,
-		factBytes:   acc.factBytes,
+		name:             acc.name,
+		declaration:      acc.declaration,
+		hasDecision:      acc.hasDecision,
+		accepted:         acc.accepted,
+		lastDecision:     acc.lastDecision,
+		lastEpoch:        acc.lastEpoch,
+		attachRetry:      acc.attachRetry,
+		clusterInfoBytes: acc.clusterInfoBytes,
 	}
 	b.sendSession(detachedFrame(acc.name, epoch, reason))
 	b.emit(Note{What: NoteDetached, Account: acc.name, Epoch: epoch, Reason: reason})
 	b.grantCredit()
 }
 
-func sortedGroups(groups map[groupKey]*comparison) []groupKey {
+func sortedGroupKeys(groups map[groupKey]*groupComparison) []groupKey {
 	keys := make([]groupKey, 0, len(groups))
 	for k := range groups {
 		keys = append(keys, k)
 	}
 	sort.Slice(keys, func(i, j int) bool {
-		return keys[i].typ < keys[j].typ || keys[i].typ == keys[j].typ && keys[i].rel < keys[j].rel
+		return keys[i].typ < keys[j].typ || keys[i].typ == keys[j].typ && keys[i].relType < keys[j].relType
 	})
 	return keys
 }
@@ -235,8 +235,8 @@ func (b *Bridge) tickAccounts() {
 		if acc.phase == phaseWaiting && acc.attachRetry.isDue(b.now) {
 			b.attach(acc)
 		}
-		if acc.phase == phaseAttached && acc.surveyRetry.isDue(b.now) {
-			acc.surveyRetry.nextAttempt = b.now.Add(time.Hour)
+		if acc.phase == phaseAttached && acc.readGroupsRetry.isDue(b.now) {
+			acc.readGroupsRetry.nextAttempt = b.now.Add(time.Hour)
 			b.emit(ReadGroups{Account: acc.name, Epoch: acc.epoch})
 		}
 		if b.activeResyncs > 0 {
@@ -262,10 +262,10 @@ func (b *Bridge) GroupsDone(now time.Time, r GroupsResult) {
 		return
 	}
 	if r.Err != nil {
-		acc.surveyRetry.recordFailure(b.now, b.cfg.Rand)
+		acc.readGroupsRetry.recordFailure(b.now, b.cfg.Rand)
 		return
 	}
-	acc.surveyRetry.reset()
+	acc.readGroupsRetry.reset()
 	b.sendSession(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Survey{Survey: &linkv1.Survey{
 		Account: acc.name,
 		Epoch:   acc.epoch,

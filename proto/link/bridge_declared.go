@@ -13,12 +13,12 @@ import (
 // those in removed leave Clouddriver.
 func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string) {
 	if len(accounts) > b.cfg.Accounts || len(b.pendingRemovals)+len(removed) > b.cfg.Accounts {
-		b.protocolError(fmt.Sprintf("the agent declared more than %d accounts", b.cfg.Accounts))
+		b.closeWithProtocolError(fmt.Sprintf("the agent declared more than %d accounts", b.cfg.Accounts))
 		return
 	}
 	for _, name := range removed {
 		if len(name) > maxNameBytes {
-			b.protocolError(fmt.Sprintf("the agent removed an account with a name of %d bytes (limit %d)", len(name),
+			b.closeWithProtocolError(fmt.Sprintf("the agent removed an account with a name of %d bytes (limit %d)", len(name),
 				maxNameBytes))
 			return
 		}
@@ -30,18 +30,18 @@ func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string)
 	for _, declared := range accounts {
 		name := declared.GetName()
 		if size := proto.Size(declared); len(name) > maxNameBytes || size > maxDeclarationBytes {
-			b.protocolError(fmt.Sprintf(
+			b.closeWithProtocolError(fmt.Sprintf(
 				"the agent declared an account of %d bytes with a name of %d bytes (the limits are %d and %d)", size,
 				len(name), maxDeclarationBytes, maxNameBytes))
 			return
 		}
 		if name == "" || b.accounts[name] != nil {
-			b.protocolError(fmt.Sprintf("the agent declared account %q with an empty or duplicate name", name))
+			b.closeWithProtocolError(fmt.Sprintf("the agent declared account %q with an empty or duplicate name", name))
 			return
 		}
 		acc := previous[name]
 		if acc == nil {
-			acc = newBridgeAccount(name, b.resumes[name])
+			acc = newBridgeAccount(name, b.resumePoints[name])
 		}
 		delete(previous, name)
 		// Declaring an account again cancels its pending removal.
@@ -59,12 +59,12 @@ func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string)
 
 // removeAccount detaches an account that leaves this session and releases its state.
 func (b *Bridge) removeAccount(acc *bridgeAccount, reason string) {
-	b.factBytes -= acc.factBytes
-	acc.factBytes = 0
+	b.clusterInfoBytes -= acc.clusterInfoBytes
+	acc.clusterInfoBytes = 0
 	b.detach(acc, reason)
-	if len(b.resumes) < 2*b.cfg.Accounts {
+	if len(b.resumePoints) < 2*b.cfg.Accounts {
 		// If the account returns, it has new records, and this process must not reuse an epoch.
-		b.resumes[acc.name] = &linkv1.Resume{Account: acc.name, Epoch: acc.lastEpoch, Anew: true}
+		b.resumePoints[acc.name] = &linkv1.Resume{Account: acc.name, Epoch: acc.lastEpoch, Anew: true}
 	}
 	if acc.accepted {
 		acc.accepted = false
@@ -95,15 +95,15 @@ func (b *Bridge) Removed(now time.Time, account string) {
 // emitDeclare emits a Declare action. At most one is in progress; changes that arrive in the meantime are combined into
 // one more Declare.
 func (b *Bridge) emitDeclare() {
-	if b.declaring {
-		b.redeclare = true
+	if b.declareInProgress {
+		b.declareQueued = true
 		return
 	}
 	list := make([]*linkv1.Account, len(b.accountList))
 	for i, acc := range b.accountList {
 		list[i] = acc.declaration
 	}
-	b.declaring, b.redeclare = true, false
+	b.declareInProgress, b.declareQueued = true, false
 	b.emit(Declare{Agent: b.agent, Accounts: list, Removed: append([]string(nil), b.pendingRemovals...)})
 }
 
@@ -119,25 +119,25 @@ func (b *Bridge) Reconsider(now time.Time) {
 // that some verdicts are missing. The given verdicts still apply, and the Declare is retried.
 func (b *Bridge) DeclareDone(now time.Time, verdicts []*linkv1.AccountVerdict, err error) {
 	b.advanceClock(now)
-	if b.ended || !b.declaring {
+	if b.ended || !b.declareInProgress {
 		return
 	}
-	b.declaring = false
+	b.declareInProgress = false
 	for _, v := range verdicts {
-		b.applyVerdict(v)
+		b.applyAccountDecision(v)
 	}
 	if err != nil {
 		b.declareRetry.recordFailure(b.now, b.cfg.Rand)
 		return
 	}
 	b.declareRetry.reset()
-	if b.redeclare {
+	if b.declareQueued {
 		b.emitDeclare()
 	}
 }
 
 // applyVerdict applies the registry's decision on one account. It forwards the verdict to the agent only if it changed.
-func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
+func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 	frame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: v}}
 	if v.GetRemoved() {
 		n := len(b.pendingRemovals)
@@ -150,19 +150,19 @@ func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
 	if acc == nil {
 		return // the agent withdrew the account after the Declare
 	}
-	if acc.hasVerdict && acc.accepted == v.GetAccepted() {
-		if acc.accepted && !(proto.Equal(acc.verdict.GetCache(), v.GetCache()) &&
-			proto.Equal(acc.verdict.GetSettings(), v.GetSettings())) {
-			acc.verdict = v // only the cache policy or the settings changed
+	if acc.hasDecision && acc.accepted == v.GetAccepted() {
+		if acc.accepted && !(proto.Equal(acc.lastDecision.GetCache(), v.GetCache()) &&
+			proto.Equal(acc.lastDecision.GetSettings(), v.GetSettings())) {
+			acc.lastDecision = v // only the cache policy or the settings changed
 			b.sendSession(frame)
 		}
 		return
 	}
-	acc.hasVerdict, acc.verdict = true, v
+	acc.hasDecision, acc.lastDecision = true, v
 	b.sendSession(frame)
 	if !v.GetAccepted() {
 		b.detach(acc, v.GetReason())
-		acc.needsFreshAttach = true // the agent buffers nothing for a rejected account
+		acc.needsFullAttach = true // the agent buffers nothing for a rejected account
 		if acc.accepted {
 			b.emit(Note{What: NoteWithdrawn, Account: acc.name})
 		}
@@ -172,9 +172,9 @@ func (b *Bridge) applyVerdict(v *linkv1.AccountVerdict) {
 	}
 	acc.accepted = true
 	b.emit(Note{What: NoteAccepted, Account: acc.name})
-	if acc.pendingFacts != nil {
-		b.emit(StoreFacts{Facts: acc.pendingFacts})
-		acc.pendingFacts = nil
+	if acc.pendingClusterInfo != nil {
+		b.emit(StoreFacts{Facts: acc.pendingClusterInfo})
+		acc.pendingClusterInfo = nil
 	}
 	b.attach(acc)
 }

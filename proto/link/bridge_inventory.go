@@ -26,24 +26,24 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 		return
 	}
 	if b.creditUsed >= b.cfg.Window {
-		b.protocolError(fmt.Sprintf("the agent sent more inventory than its flow control window of %d bytes allows", b.cfg.Window))
+		b.closeWithProtocolError(fmt.Sprintf("the agent sent more inventory than its flow control window of %d bytes allows", b.cfg.Window))
 		return
 	}
 	b.creditUsed += bytes
 	switch {
 	case !current:
 		// The agent sent this frame before it learned that the epoch had ended.
-		b.creditOwed += bytes
+		b.creditToReturn += bytes
 		b.emit(Note{What: NoteDiscarded, Account: frame.GetAccount(), Epoch: frame.GetEpoch()})
 	case frame.GetSeq() > acc.nextSeq:
-		b.protocolError(fmt.Sprintf("the agent sent step %d of account %q, but step %d was expected", frame.GetSeq(), acc.name,
+		b.closeWithProtocolError(fmt.Sprintf("the agent sent step %d of account %q, but step %d was expected", frame.GetSeq(), acc.name,
 			acc.nextSeq))
 	case frame.GetStep() == nil:
-		b.protocolError(fmt.Sprintf("step %d of account %q has a type that this bridge does not support", frame.GetSeq(),
+		b.closeWithProtocolError(fmt.Sprintf("step %d of account %q has a type that this bridge does not support", frame.GetSeq(),
 			acc.name))
 	default:
 		acc.nextSeq++
-		acc.steps.push(inventoryStep{frame: frame, bytes: bytes})
+		acc.queuedSteps.push(inventoryStep{frame: frame, bytes: bytes})
 		b.processSteps(acc)
 	}
 	b.grantCredit()
@@ -52,21 +52,22 @@ func (b *Bridge) ReceivedInventory(now time.Time, frame *linkv1.InventoryUp) {
 // processSteps processes queued steps in order. Writes are pipelined, and every other step waits until earlier writes
 // have committed.
 func (b *Bridge) processSteps(acc *bridgeAccount) {
-	for !b.ended && acc.blockingStep.frame == nil && acc.steps.len() > 0 && b.inventoryFrames.len() < b.cfg.Backlog {
-		next := acc.steps.items[acc.steps.head]
+	for !b.ended && acc.blockingStep.frame == nil && acc.queuedSteps.len() > 0 &&
+		b.inventoryFrames.len() < b.cfg.Backlog {
+		next := acc.queuedSteps.items[acc.queuedSteps.head]
 		batch := next.frame.GetBatch()
-		if batch == nil && len(acc.writes) > 0 || len(acc.writes) >= b.cfg.Pipeline {
+		if batch == nil && len(acc.pendingWrites) > 0 || len(acc.pendingWrites) >= b.cfg.Pipeline {
 			return
 		}
-		acc.steps.pop()
+		acc.queuedSteps.pop()
 		seq := next.frame.GetSeq()
 		switch s := next.frame.GetStep().(type) {
 		case *linkv1.InventoryUp_Batch:
 			b.startWrite(acc, next)
 		case *linkv1.InventoryUp_Digest:
-			key := groupOf(s.Digest.GetGroup())
+			key := groupKeyOf(s.Digest.GetGroup())
 			if !acc.ensureComparison(key) {
-				b.protocolError(fmt.Sprintf("the agent is comparing more than %d cache groups of account %q, or a group without a type",
+				b.closeWithProtocolError(fmt.Sprintf("the agent is comparing more than %d cache groups of account %q, or a group without a type",
 					maxGroups, acc.name))
 				return
 			}
@@ -76,7 +77,7 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 				Epoch:   acc.epoch,
 				Seq:     seq,
 				Group:   s.Digest.GetGroup(),
-				First:   !acc.groups[key].inSync,
+				First:   !acc.comparisons[key].inSync,
 			})
 		case *linkv1.InventoryUp_Page:
 			b.handlePage(acc, next, s.Page)
@@ -92,14 +93,14 @@ const maxBatchChanges = limits.ChangesPerUpdate
 func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 	changes := s.frame.GetBatch().GetChanges()
 	if len(changes) > maxBatchChanges {
-		b.protocolError(fmt.Sprintf("step %d of account %q contains %d changes (limit %d)", s.frame.GetSeq(), acc.name,
+		b.closeWithProtocolError(fmt.Sprintf("step %d of account %q contains %d changes (limit %d)", s.frame.GetSeq(), acc.name,
 			len(changes), maxBatchChanges))
 		return
 	}
 	for _, c := range changes {
-		key, ok := itemOf(c)
+		key, ok := itemKeyOf(c)
 		if !ok {
-			b.protocolError(fmt.Sprintf(
+			b.closeWithProtocolError(fmt.Sprintf(
 				"step %d of account %q contains a change that has no type or that this bridge does not support",
 				s.frame.GetSeq(), acc.name))
 			return
@@ -107,12 +108,12 @@ func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {
 		if acc.snapshot != nil && acc.snapshot.key == key.group() {
 			acc.snapshot.markChanged(b.entryKey(acc, key, c))
 		}
-		if state := acc.groups[key.group()]; state != nil {
-			state.settledDigest = nil
+		if state := acc.comparisons[key.group()]; state != nil {
+			state.lastComparedDigest = nil
 		}
 	}
 	seq := s.frame.GetSeq()
-	acc.writes = append(acc.writes, pendingWrite{seq: seq})
+	acc.pendingWrites = append(acc.pendingWrites, pendingWrite{seq: seq})
 	b.pendingWriteBytes[writeKey{acc.name, acc.epoch, seq}] = s.bytes
 	b.emit(Write{
 		Account:  acc.name,
@@ -128,7 +129,7 @@ func (b *Bridge) entryKey(acc *bridgeAccount, key itemKey, c *linkv1.Change) str
 	if l := linkOf(c); l != nil {
 		return b.cfg.LinkID(acc.name, l)
 	}
-	return rowKey(key.from)
+	return rowEntryKey(key.from)
 }
 
 // WriteResult is the result of a Write action.
@@ -152,7 +153,7 @@ func (b *Bridge) WriteDone(now time.Time, r WriteResult) {
 		return
 	}
 	delete(b.pendingWriteBytes, key)
-	b.creditOwed += bytes
+	b.creditToReturn += bytes
 	if acc := b.accounts[r.Account]; acc.isAttachedAt(r.Epoch) {
 		b.finishWrite(acc, r)
 	}
@@ -185,19 +186,19 @@ func (b *Bridge) finishWrite(acc *bridgeAccount, r WriteResult) {
 			Reason:  rej.GetReason(),
 		})
 	}
-	for i := range acc.writes {
-		if acc.writes[i].seq == r.Seq {
-			acc.writes[i].done = true
+	for i := range acc.pendingWrites {
+		if acc.pendingWrites[i].seq == r.Seq {
+			acc.pendingWrites[i].done = true
 		}
 	}
 	n := 0
-	for n < len(acc.writes) && acc.writes[n].done {
+	for n < len(acc.pendingWrites) && acc.pendingWrites[n].done {
 		n++
 	}
 	if n > 0 {
 		acc.attachRetry.reset()
-		b.acknowledge(acc, acc.writes[n-1].seq)
-		acc.writes = append(acc.writes[:0], acc.writes[n:]...)
+		b.acknowledge(acc, acc.pendingWrites[n-1].seq)
+		acc.pendingWrites = append(acc.pendingWrites[:0], acc.pendingWrites[n:]...)
 	}
 	b.processSteps(acc)
 }
@@ -237,7 +238,7 @@ func (b *Bridge) sendInventory(frame *linkv1.InventoryDown) { b.inventoryFrames.
 func (b *Bridge) finishBlockingStep(acc *bridgeAccount) {
 	s := acc.blockingStep
 	acc.blockingStep = inventoryStep{}
-	b.creditOwed += s.bytes
+	b.creditToReturn += s.bytes
 	b.acknowledge(acc, s.frame.GetSeq())
 }
 
@@ -251,12 +252,12 @@ func (b *Bridge) resumeSteps(acc *bridgeAccount) {
 // withholds very small amounts, so that not every digest is followed by a needless Credit frame.
 func (b *Bridge) grantCredit() {
 	share := min(b.cfg.Share(), b.cfg.Window)
-	credit := min(b.creditOwed, share-(b.cfg.Window-b.creditUsed)) // subtract the credit that the agent still has
-	if b.ended || credit <= share/64 || credit < share/4 && b.creditOwed < b.creditUsed {
+	credit := min(b.creditToReturn, share-(b.cfg.Window-b.creditUsed)) // subtract the credit that the agent still has
+	if b.ended || credit <= share/64 || credit < share/4 && b.creditToReturn < b.creditUsed {
 		return
 	}
 	b.creditUsed -= credit
-	b.creditOwed -= credit
+	b.creditToReturn -= credit
 	// Merge with a queued Credit frame, so that the queue does not grow while the agent is not reading.
 	if last := b.inventoryFrames.last(); last != nil && (*last).GetCredit() != nil {
 		(*last).GetCredit().Bytes += uint64(credit)

@@ -27,15 +27,15 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 	}
 	switch f := frame.GetFrame().(type) {
 	case *linkv1.SessionUp_Hello:
-		b.protocolError("the agent sent a second hello")
+		b.closeWithProtocolError("the agent sent a second hello")
 	case *linkv1.SessionUp_Proof:
-		b.protocolError("the agent sent an unrequested identity proof")
+		b.closeWithProtocolError("the agent sent an unrequested identity proof")
 	case *linkv1.SessionUp_Accounts:
 		b.handleDeclaration(f.Accounts.GetAccounts(), f.Accounts.GetRemoved())
 	case *linkv1.SessionUp_Facts:
-		b.receiveFacts(f.Facts)
+		b.receiveClusterInfo(f.Facts)
 	case *linkv1.SessionUp_Compared:
-		b.receiveCompared(f.Compared)
+		b.receiveSyncStatus(f.Compared)
 	case *linkv1.SessionUp_Assigned:
 		b.emit(Unassigned{Assigned: f.Assigned})
 	case *linkv1.SessionUp_Heartbeat:
@@ -54,7 +54,7 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 	newest := max(h.GetCatsFormat(), h.GetNewestCatsFormat())
 	switch {
 	case h == nil:
-		b.protocolError("the agent's first frame was not hello")
+		b.closeWithProtocolError("the agent's first frame was not hello")
 	case agent < b.cfg.MinimumCapability:
 		b.Close(b.now, linkv1.Close_CODE_REFUSED, fmt.Sprintf(
 			"agent version %q has capability level %d, but this bridge requires at least %d; upgrade the agent",
@@ -72,9 +72,9 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 			"agent version %q uses cache format %d, but this bridge supports up to %d; upgrade the bridge",
 			h.GetAgent().GetVersion(), h.GetCatsFormat(), b.cfg.Format), 0)
 	case h.GetAgent().GetInstance() == "":
-		b.protocolError("the agent's hello has no instance ID")
+		b.closeWithProtocolError("the agent's hello has no instance ID")
 	case len(h.GetAgent().GetInstance()) > maxNameBytes:
-		b.protocolError(fmt.Sprintf("the agent's hello has an instance ID of %d bytes (limit %d)",
+		b.closeWithProtocolError(fmt.Sprintf("the agent's hello has an instance ID of %d bytes (limit %d)",
 			len(h.GetAgent().GetInstance()), maxNameBytes))
 	default:
 		b.acceptSession(h)
@@ -89,8 +89,8 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))
 	}
 	for _, r := range h.GetResumes() {
-		if len(b.resumes) < b.cfg.Accounts {
-			b.resumes[r.GetAccount()] = r
+		if len(b.resumePoints) < b.cfg.Accounts {
+			b.resumePoints[r.GetAccount()] = r
 		}
 	}
 	// The window never grows beyond the credit in Welcome.
@@ -123,31 +123,31 @@ const (
 	maxNameBytes        = limits.NameBytes
 	maxDeclarationBytes = limits.DeclarationBytes
 	// maxFactsBytes is enough for 10,000 namespaces and 10,000 kinds.
-	maxFactsBytes = limits.FactsBytes
+	maxClusterInfoBytes = limits.FactsBytes
 	// maxSessionFactsBytes limits the facts of all accounts in a session.
-	maxSessionFactsBytes = limits.FactsPerAgentBytes
+	maxSessionClusterInfoBytes = limits.FactsPerAgentBytes
 )
 
 // receiveFacts stores an account's facts. It holds them back until the registry accepts the account, so that an agent
 // cannot write to another agent's accounts. Oversized facts are replaced with an error message.
-func (b *Bridge) receiveFacts(f *linkv1.Facts) {
+func (b *Bridge) receiveClusterInfo(f *linkv1.Facts) {
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
-	if size > maxFactsBytes {
+	if size > maxClusterInfoBytes {
 		f = &linkv1.Facts{Account: f.GetAccount(),
 			Problem: fmt.Sprintf(
-				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maxFactsBytes)}
+				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maxClusterInfoBytes)}
 		size = 0
 	}
 	if acc != nil {
-		if b.factBytes += size - acc.factBytes; b.factBytes > maxSessionFactsBytes {
-			b.factBytes -= size
+		if b.clusterInfoBytes += size - acc.clusterInfoBytes; b.clusterInfoBytes > maxSessionClusterInfoBytes {
+			b.clusterInfoBytes -= size
 			f = &linkv1.Facts{Account: f.GetAccount(),
 				Problem: fmt.Sprintf(
-					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maxSessionFactsBytes)}
+					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maxSessionClusterInfoBytes)}
 			size = 0
 		}
-		acc.factBytes = size
+		acc.clusterInfoBytes = size
 	}
 	switch {
 	case acc == nil:
@@ -155,7 +155,7 @@ func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	case acc.accepted:
 		b.emit(StoreFacts{Facts: f})
 	default:
-		acc.pendingFacts = f
+		acc.pendingClusterInfo = f
 	}
 }
 
@@ -225,7 +225,9 @@ func (b *Bridge) Close(now time.Time, code linkv1.Close_Code, reason string, ret
 }
 
 // protocolError closes the session because the agent violated the protocol.
-func (b *Bridge) protocolError(reason string) { b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0) }
+func (b *Bridge) closeWithProtocolError(reason string) {
+	b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0)
+}
 
 func (b *Bridge) endSession(code linkv1.Close_Code, reason string) {
 	b.ended = true
@@ -266,7 +268,7 @@ func (b *Bridge) Tick(now time.Time) {
 	case !b.draining && !b.expiresAt.IsZero() && !b.now.Before(b.expiresAt):
 		b.Drain(b.now, nil, "the session reached its maximum age and is being rebalanced")
 	}
-	if b.declareRetry.isDue(b.now) && !b.declaring {
+	if b.declareRetry.isDue(b.now) && !b.declareInProgress {
 		b.emitDeclare()
 	}
 	b.tickAccounts()

@@ -63,7 +63,7 @@ func actionsOfType[T Action](list []Action) (found []T) {
 }
 
 func pageFrame(seq uint64, begin, end bool, keys ...string) *linkv1.InventoryUp {
-	p := &linkv1.Page{Group: podGroup.message(), Begin: begin, End: end}
+	p := &linkv1.Page{Group: podGroup.toProto(), Begin: begin, End: end}
 	for _, k := range keys {
 		p.Entries = append(p.Entries, &linkv1.Entry{Key: k})
 	}
@@ -286,7 +286,7 @@ func TestBridge_ReassignsExpiredPermit(t *testing.T) {
 }
 
 func TestSnapshot_InvalidatedByTooManyChanges(t *testing.T) {
-	s := &snapshot{changedKeys: map[string]struct{}{}, lastKey: "x"}
+	s := &snapshotDiff{changedKeys: map[string]struct{}{}, lastKey: "x"}
 	key := strings.Repeat("k", 1<<20)
 	for i := range 20 {
 		s.markChanged(fmt.Sprint(key, i))
@@ -297,7 +297,7 @@ func TestSnapshot_InvalidatedByTooManyChanges(t *testing.T) {
 }
 
 func TestSnapshot_SortsLoadedRows(t *testing.T) {
-	s := &snapshot{changedKeys: map[string]struct{}{}}
+	s := &snapshotDiff{changedKeys: map[string]struct{}{}}
 	s.load([]*linkv1.Entry{{Key: "ns/b"}, {Key: "ns/a"}})
 	if wanted := s.diffPage(&linkv1.Page{Entries: []*linkv1.Entry{{Key: "ns/a"}, {Key: "ns/b"}},
 		End: true}); len(wanted) != 0 || len(s.keysToSweep()) != 0 {
@@ -310,7 +310,7 @@ func TestBridge_ReattachesAfterDatabaseError(t *testing.T) {
 	for name, fail := range map[string]func(b *Bridge){
 		"digest": func(b *Bridge) {
 			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
-				Step: &linkv1.InventoryUp_Digest{Digest: &linkv1.Digest{Group: podGroup.message()}}})
+				Step: &linkv1.InventoryUp_Digest{Digest: &linkv1.Digest{Group: podGroup.toProto()}}})
 			b.DigestDone(startTime, DigestResult{Account: "prod", Epoch: 1, Seq: 1, Err: errUnavailable})
 		},
 		"write": func(b *Bridge) {
@@ -327,8 +327,8 @@ func TestBridge_ReattachesAfterDatabaseError(t *testing.T) {
 		if a := actionsOfType[Attach](drainBridgeActions(b)); len(a) != 1 || a[0].ResumeEpoch != 1 {
 			t.Errorf("%s: %v", name, a)
 		}
-		if b.creditUsed != b.creditOwed {
-			t.Errorf("%s: %d bytes held, %d owed", name, b.creditUsed, b.creditOwed)
+		if b.creditUsed != b.creditToReturn {
+			t.Errorf("%s: %d bytes held, %d owed", name, b.creditUsed, b.creditToReturn)
 		}
 	}
 }

@@ -165,7 +165,7 @@ func (v *fakeRecords) ensureGroup(key groupKey) entrySet {
 var (
 	podGroup  = groupKey{typ: podType}
 	appGroup  = groupKey{typ: appType}
-	linkGroup = groupKey{typ: podType, rel: svcType}
+	linkGroup = groupKey{typ: podType, relType: svcType}
 )
 
 // put records an object and returns its changes, or nil if this version is already known.
@@ -189,7 +189,7 @@ func (v *fakeRecords) put(name string, version int) []*linkv1.Change {
 	if app := appOf(name); !known {
 		if v.appMemberCounts[app]++; v.appMemberCounts[app] == 1 {
 			b := modelBody(appType, app, 0)
-			v.ensureGroup(appGroup)[rowKey(nameOf(modelKey(appType, app)))] = bodyHash(b)
+			v.ensureGroup(appGroup)[rowEntryKey(rowNameOf(modelKey(appType, app)))] = bodyHash(b)
 			changes = append(changes, putRow(appType, app, b))
 		}
 	}
@@ -200,7 +200,7 @@ func (v *fakeRecords) put(name string, version int) []*linkv1.Change {
 func (v *fakeRecords) render(name string, version int) []*linkv1.Change {
 	v.objects[name] = version
 	b := modelBody(podType, name, version)
-	v.ensureGroup(podGroup)[rowKey(nameOf(modelKey(podType, name)))] = bodyHash(b)
+	v.ensureGroup(podGroup)[rowEntryKey(rowNameOf(modelKey(podType, name)))] = bodyHash(b)
 	if v.podsOnly {
 		return []*linkv1.Change{putRow(podType, name, b)}
 	}
@@ -218,7 +218,7 @@ func (v *fakeRecords) delete(name string) []*linkv1.Change {
 	}
 	delete(v.objects, name)
 	delete(v.notYetListed, name)
-	delete(v.ensureGroup(podGroup), rowKey(nameOf(modelKey(podType, name))))
+	delete(v.ensureGroup(podGroup), rowEntryKey(rowNameOf(modelKey(podType, name))))
 	if v.podsOnly {
 		return []*linkv1.Change{deleteRow(podType, name)}
 	}
@@ -229,7 +229,7 @@ func (v *fakeRecords) delete(name string) []*linkv1.Change {
 	changes := []*linkv1.Change{deleteRow(podType, name), deleteLink(l)}
 	app := appOf(name)
 	if v.appMemberCounts[app]--; v.appMemberCounts[app] == 0 {
-		delete(v.ensureGroup(appGroup), rowKey(nameOf(modelKey(appType, app))))
+		delete(v.ensureGroup(appGroup), rowEntryKey(rowNameOf(modelKey(appType, app))))
 		changes = append(changes, deleteRow(appType, app))
 	}
 	return changes
@@ -239,18 +239,18 @@ func (v *fakeRecords) Groups() []*linkv1.Group {
 	var list []*linkv1.Group
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup} {
 		if len(v.groups[key]) > 0 {
-			list = append(list, key.message())
+			list = append(list, key.toProto())
 		}
 	}
 	return list
 }
 
 func (v *fakeRecords) Digest(g *linkv1.Group) (count, xor uint64) {
-	return v.groups[groupOf(g)].digest(g.GetRelType() != "")
+	return v.groups[groupKeyOf(g)].digest(g.GetRelType() != "")
 }
 
 func (v *fakeRecords) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry {
-	m := v.groups[groupOf(g)]
+	m := v.groups[groupKeyOf(g)]
 	var page []*linkv1.Entry
 	for _, k := range m.sortedKeys() {
 		if k > after && len(page) < limit {
@@ -261,7 +261,7 @@ func (v *fakeRecords) Page(g *linkv1.Group, after string, limit int) []*linkv1.E
 }
 
 func (v *fakeRecords) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
-	switch groupOf(g) {
+	switch groupKeyOf(g) {
 	case linkGroup:
 		l, ok := v.links[key]
 		return putLink(l), ok

@@ -120,26 +120,26 @@ func (d *fakeDatabase) write(w Write) WriteResult {
 }
 
 func (d *fakeDatabase) apply(t *accountTables, account string, c *linkv1.Change) *linkv1.Rejected {
-	key, _ := itemOf(c)
+	key, _ := itemKeyOf(c)
 	group := t.ensureGroup(key.group())
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
 		if b := c.PutRow.GetBody(); len(b) > d.maxBodyBytes {
-			return &linkv1.Rejected{Group: key.group().message(), Key: rowKey(key.from), Reason: "too large"}
+			return &linkv1.Rejected{Group: key.group().toProto(), Key: rowEntryKey(key.from), Reason: "too large"}
 		}
-		group[rowKey(key.from)] = bodyHash(c.PutRow.GetBody())
+		group[rowEntryKey(key.from)] = bodyHash(c.PutRow.GetBody())
 		if key.from.typ == podType {
-			version, before := versionOf(c.PutRow.GetBody()), t.versions[rowKey(key.from)]
+			version, before := versionOf(c.PutRow.GetBody()), t.versions[rowEntryKey(key.from)]
 			if before.instance == t.holder && version < before.version && d.onVersionRegression != nil {
-				d.onVersionRegression(account, rowKey(key.from), before, version)
+				d.onVersionRegression(account, rowEntryKey(key.from), before, version)
 			}
-			t.versions[rowKey(key.from)] = rowVersion{version, t.holder}
+			t.versions[rowEntryKey(key.from)] = rowVersion{version, t.holder}
 		}
 	case *linkv1.Change_DeleteRow:
-		if _, ok := group[rowKey(key.from)]; ok && key.from.typ == podType {
-			t.recordDelete(rowKey(key.from))
+		if _, ok := group[rowEntryKey(key.from)]; ok && key.from.typ == podType {
+			t.recordDelete(rowEntryKey(key.from))
 		}
-		delete(group, rowKey(key.from))
+		delete(group, rowEntryKey(key.from))
 	case *linkv1.Change_PutLink:
 		group[modelLinkID(account, c.PutLink)] = 0
 	case *linkv1.Change_DeleteLink:
@@ -154,7 +154,7 @@ func (d *fakeDatabase) readDigest(q ReadDigest) DigestResult {
 		r.Err = errUnavailable
 		return r
 	}
-	r.Count, r.Xor = d.ensureTables(q.Account).groups[groupOf(q.Group)].digest(q.Group.GetRelType() != "")
+	r.Count, r.Xor = d.ensureTables(q.Account).groups[groupKeyOf(q.Group)].digest(q.Group.GetRelType() != "")
 	return r
 }
 
@@ -164,7 +164,7 @@ func (d *fakeDatabase) readEntries(q ReadEntries) EntriesResult {
 		r.Err = errUnavailable
 		return r
 	}
-	m := d.ensureTables(q.Account).groups[groupOf(q.Group)]
+	m := d.ensureTables(q.Account).groups[groupKeyOf(q.Group)]
 	for _, k := range m.sortedKeys() {
 		r.Entries = append(r.Entries, &linkv1.Entry{Key: k, Hash: m[k]})
 	}
@@ -180,7 +180,7 @@ func (d *fakeDatabase) readGroups(q ReadGroups) GroupsResult {
 	t := d.ensureTables(q.Account)
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup, {typ: "old"}} {
 		if len(t.groups[key]) > 0 {
-			r.Groups = append(r.Groups, key.message())
+			r.Groups = append(r.Groups, key.toProto())
 		}
 	}
 	return r
@@ -197,12 +197,12 @@ func (d *fakeDatabase) sweep(s Sweep) SweepResult {
 		r.Fenced = true
 		return r
 	}
-	group := t.ensureGroup(groupOf(s.Group))
+	group := t.ensureGroup(groupKeyOf(s.Group))
 	for _, k := range s.Keys {
 		if _, ok := group[k]; ok {
 			r.Deleted++
 			delete(group, k)
-			if groupOf(s.Group) == podGroup {
+			if groupKeyOf(s.Group) == podGroup {
 				t.recordDelete(k)
 			}
 		}
@@ -219,7 +219,7 @@ func (d *fakeDatabase) diffWithOptions(c *fakeCluster, podsOnly bool) string {
 	for name, version := range c.objects {
 		want.put(name, version)
 		if len(modelBody(podType, name, version)) > d.maxBodyBytes {
-			delete(want.groups[podGroup], rowKey(nameOf(modelKey(podType, name))))
+			delete(want.groups[podGroup], rowEntryKey(rowNameOf(modelKey(podType, name))))
 		}
 	}
 	t := d.ensureTables(c.account)
@@ -227,14 +227,14 @@ func (d *fakeDatabase) diffWithOptions(c *fakeCluster, podsOnly bool) string {
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup, {typ: "old"}} {
 		for k, h := range want.groups[key] {
 			if got, ok := t.groups[key][k]; !ok {
-				diffs = append(diffs, fmt.Sprintf("%s %s is missing", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s is missing", key.typ+key.relType, k))
 			} else if got != h {
-				diffs = append(diffs, fmt.Sprintf("%s %s is outdated", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s is outdated", key.typ+key.relType, k))
 			}
 		}
 		for k := range t.groups[key] {
 			if _, ok := want.groups[key][k]; !ok {
-				diffs = append(diffs, fmt.Sprintf("%s %s should be gone", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s should be gone", key.typ+key.relType, k))
 			}
 		}
 	}

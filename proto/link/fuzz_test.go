@@ -118,8 +118,8 @@ func feedBridge(c *connection, kind int, data []byte, length int) {
 
 func checkBridgeInvariants(t *testing.T, c *connection) {
 	core := c.core
-	if core.creditUsed < 0 || core.creditOwed < 0 || core.creditOwed > core.creditUsed && !core.ended {
-		t.Fatalf("%d bytes held, %d owed", core.creditUsed, core.creditOwed)
+	if core.creditUsed < 0 || core.creditToReturn < 0 || core.creditToReturn > core.creditUsed && !core.ended {
+		t.Fatalf("%d bytes held, %d owed", core.creditUsed, core.creditToReturn)
 	}
 	if core.creditUsed > core.cfg.Window+maxFuzzInputBytes {
 		t.Fatalf("%d bytes held, the window is %d", core.creditUsed, core.cfg.Window)
@@ -128,8 +128,8 @@ func checkBridgeInvariants(t *testing.T, c *connection) {
 		t.Fatalf("%d resyncs, %d accounts", core.activeResyncs, len(core.accounts))
 	}
 	for _, acc := range core.accountList {
-		if len(acc.writes) > core.cfg.Pipeline || len(acc.groups) > maxGroups {
-			t.Fatalf("%d writes, %d groups", len(acc.writes), len(acc.groups))
+		if len(acc.pendingWrites) > core.cfg.Pipeline || len(acc.comparisons) > maxGroups {
+			t.Fatalf("%d writes, %d groups", len(acc.pendingWrites), len(acc.comparisons))
 		}
 	}
 	if n := core.inventoryFrames.len(); n > core.cfg.Backlog+2*len(core.pendingWriteBytes)+maxGroups {
@@ -202,19 +202,21 @@ func feedAgent(n *agentNode, kind int, data []byte, length int) {
 
 func checkAgentInvariants(t *testing.T, n *agentNode) {
 	acc, l := n.core.accounts["prod"], &n.core.ledger
-	if acc.outbox.bytes != n.core.outboxBytes || acc.outbox.bytes < 0 || acc.outbox.bytes > n.core.cfg.OutboxBytes+
-		maxFuzzInputBytes {
-		t.Fatalf("the outbox has %d bytes, the agent counts %d", acc.outbox.bytes, n.core.outboxBytes)
+	if acc.outbox.totalBytes != n.core.outboxBytes || acc.outbox.totalBytes < 0 ||
+		acc.outbox.totalBytes > n.core.cfg.OutboxBytes+
+			maxFuzzInputBytes {
+		t.Fatalf("the outbox has %d bytes, the agent counts %d", acc.outbox.totalBytes, n.core.outboxBytes)
 	}
-	if acc.wantedCount < 0 || acc.wantedCount > maxWantedItems || len(acc.groupList) > maxGroups {
-		t.Fatalf("%d items wanted, %d groups", acc.wantedCount, len(acc.groupList))
+	if acc.requestedItemCount < 0 || acc.requestedItemCount > maxRequestedItems || len(acc.groupList) > maxGroups {
+		t.Fatalf("%d items wanted, %d groups", acc.requestedItemCount, len(acc.groupList))
 	}
-	if l.running > l.cfg.Running+len(n.core.accounts) ||
-		len(l.active) > l.cfg.Running+l.cfg.Waiting+2*len(n.core.accounts) || l.results > l.cfg.Results ||
+	if l.runningCount > l.cfg.Running+len(n.core.accounts) ||
+		len(l.active) > l.cfg.Running+l.cfg.Waiting+2*len(n.core.accounts) || l.resultCount > l.cfg.Results ||
 		len(l.tombstones) > 4*l.cfg.Marks {
-		t.Fatalf("%d run, %d active, %d results, %d marks", l.running, len(l.active), l.results, len(l.tombstones))
+		t.Fatalf("%d run, %d active, %d results, %d marks", l.runningCount, len(l.active), l.resultCount,
+			len(l.tombstones))
 	}
-	if l.outputBytes < 0 || l.outputBytes > l.cfg.Bytes+(l.cfg.Running+len(n.core.accounts))*minOutputBuffer {
+	if l.outputBytes < 0 || l.outputBytes > l.cfg.Bytes+(l.cfg.Running+len(n.core.accounts))*minOutputBufferBytes {
 		t.Fatalf("%d bytes of output are kept", l.outputBytes)
 	}
 	for id, count := range n.w.effects {

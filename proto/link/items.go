@@ -9,16 +9,16 @@ import (
 )
 
 // groupKey is linkv1.Group as a map key.
-type groupKey struct{ typ, rel string }
+type groupKey struct{ typ, relType string }
 
-func groupOf(g *linkv1.Group) groupKey { return groupKey{g.GetType(), g.GetRelType()} }
+func groupKeyOf(g *linkv1.Group) groupKey { return groupKey{g.GetType(), g.GetRelType()} }
 
-func (g groupKey) message() *linkv1.Group { return &linkv1.Group{Type: g.typ, RelType: g.rel} }
+func (g groupKey) toProto() *linkv1.Group { return &linkv1.Group{Type: g.typ, RelType: g.relType} }
 
 // rowName is linkv1.Key in a form that can be used in a map key.
 type rowName struct{ typ, scope, name string }
 
-func nameOf(k *linkv1.Key) rowName { return rowName{k.GetType(), k.GetScope(), k.GetName()} }
+func rowNameOf(k *linkv1.Key) rowName { return rowName{k.GetType(), k.GetScope(), k.GetName()} }
 
 // itemKey identifies the row or link that a change affects. For a row, to is the zero value.
 type itemKey struct{ from, to rowName }
@@ -27,17 +27,17 @@ func (k itemKey) group() groupKey { return groupKey{k.from.typ, k.to.typ} }
 
 // itemOf returns the key of the item that c affects. ok is false if the change is not recognized or its key has no
 // type.
-func itemOf(c *linkv1.Change) (key itemKey, ok bool) {
+func itemKeyOf(c *linkv1.Change) (key itemKey, ok bool) {
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
-		key.from = nameOf(c.PutRow.GetKey())
+		key.from = rowNameOf(c.PutRow.GetKey())
 	case *linkv1.Change_DeleteRow:
-		key.from = nameOf(c.DeleteRow)
+		key.from = rowNameOf(c.DeleteRow)
 	case *linkv1.Change_PutLink:
-		key.from, key.to = nameOf(c.PutLink.GetFrom()), nameOf(c.PutLink.GetTo())
+		key.from, key.to = rowNameOf(c.PutLink.GetFrom()), rowNameOf(c.PutLink.GetTo())
 		return key, key.from.typ != "" && key.to.typ != ""
 	case *linkv1.Change_DeleteLink:
-		key.from, key.to = nameOf(c.DeleteLink.GetFrom()), nameOf(c.DeleteLink.GetTo())
+		key.from, key.to = rowNameOf(c.DeleteLink.GetFrom()), rowNameOf(c.DeleteLink.GetTo())
 		return key, key.from.typ != "" && key.to.typ != ""
 	default:
 		return key, false
@@ -54,26 +54,28 @@ func linkOf(c *linkv1.Change) *linkv1.Link {
 }
 
 // rowKey returns the Entry key of a row.
-func rowKey(n rowName) string { return n.scope + "/" + n.name }
+func rowEntryKey(n rowName) string { return n.scope + "/" + n.name }
 
 // sizeOf estimates the size of a change in memory. It is close enough to the wire size to split batches.
-func sizeOf(c *linkv1.Change) int {
+func estimateChangeSize(c *linkv1.Change) int {
 	const overhead = 48
 	size := overhead
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
-		size += sizeOfKey(c.PutRow.GetKey()) + len(c.PutRow.GetBody())
+		size += estimateKeySize(c.PutRow.GetKey()) + len(c.PutRow.GetBody())
 	case *linkv1.Change_DeleteRow:
-		size += sizeOfKey(c.DeleteRow)
+		size += estimateKeySize(c.DeleteRow)
 	case *linkv1.Change_PutLink:
-		size += sizeOfKey(c.PutLink.GetFrom()) + sizeOfKey(c.PutLink.GetTo())
+		size += estimateKeySize(c.PutLink.GetFrom()) + estimateKeySize(c.PutLink.GetTo())
 	case *linkv1.Change_DeleteLink:
-		size += sizeOfKey(c.DeleteLink.GetFrom()) + sizeOfKey(c.DeleteLink.GetTo())
+		size += estimateKeySize(c.DeleteLink.GetFrom()) + estimateKeySize(c.DeleteLink.GetTo())
 	}
 	return size
 }
 
-func sizeOfKey(k *linkv1.Key) int { return 8 + len(k.GetType()) + len(k.GetScope()) + len(k.GetName()) }
+func estimateKeySize(k *linkv1.Key) int {
+	return 8 + len(k.GetType()) + len(k.GetScope()) + len(k.GetName())
+}
 
 // bodyHash returns a row's contribution to a digest: the first 64 bits of the body's SHA-256, which is also the prefix
 // of the body_hash column.

@@ -11,7 +11,7 @@ const (
 	maxChunkBytes = 256 << 10
 	// minOutputBuffer is how much output each running operation may buffer even if the ledger is full, so that no
 	// operation can starve another.
-	minOutputBuffer = 64 << 10
+	minOutputBufferBytes = 64 << 10
 	// maxOutputWindow limits the buffered output of one operation, regardless of the credit that a bridge grants.
 	maxOutputWindow = 8 << 20
 	// sweepInterval is how often expired results and tombstones are removed.
@@ -56,7 +56,7 @@ type LedgerConfig struct {
 //   - An ID that received NOT_STARTED never starts.
 //   - A result is retained until the caller has received it or it is evicted. Its tombstone then records that the
 //     result is lost.
-type ledger struct {
+type operationLedger struct {
 	cfg  LedgerConfig
 	emit func(Action)
 
@@ -66,16 +66,16 @@ type ledger struct {
 	// sendQueue holds the entries that may have a frame to send.
 	active, finished []*ledgerEntry
 	sendQueue        queue[*ledgerEntry]
-	running          int
+	runningCount     int
 	// accountLimits holds per-account overrides of the concurrency limit.
-	accountLimits map[string]int
+	maxRunningByAccount map[string]int
 	// results counts the finished entries that ran here. The other finished entries only report that they did not start
 	// or that their result is lost.
-	results int
+	resultCount int
 	// mutations counts the entries that are mutations. outputBytes is the total size of the buffered output.
-	mutations, outputBytes int
-	shutdownReason         string
-	lastSweepAt            time.Time
+	mutationCount, outputBytes int
+	shutdownReason             string
+	lastSweepAt                time.Time
 }
 
 // entryState is the state of an operation on the agent. startWaiting moves an entry to entryRunning, and complete moves
@@ -93,13 +93,13 @@ const (
 
 // ledgerEntry is an operation that is waiting, is running, or has a result that the caller has not received.
 type ledgerEntry struct {
-	id        string
-	account   string
-	mutation  bool
-	operation *linkv1.Operation
-	deadline  time.Time
-	state     entryState
-	canceled  bool
+	id         string
+	account    string
+	isMutation bool
+	operation  *linkv1.Operation
+	deadline   time.Time
+	state      entryState
+	canceled   bool
 	// cancelReason is the human-readable reason for the cancellation.
 	cancelReason string
 	// abandoned is true if the caller no longer wants the output or the result.
@@ -112,14 +112,14 @@ type ledgerEntry struct {
 	// output up to creditLimit may be sent.
 	chunks                            [][]byte
 	baseOffset, sentOffset, endOffset uint64
-	creditLimit, window               uint64
+	creditLimit, outputWindow         uint64
 
 	outcome *linkv1.Outcome
 	// arrivedAt and startedAt are used only to report timings.
 	arrivedAt, startedAt time.Time
 	// requested is true if a bridge is waiting for the operation in this session. outcomeSent is true if the outcome
 	// was sent in this session.
-	requested, outcomeSent, queued bool
+	awaitedByBridge, outcomeSent, inSendQueue bool
 }
 
 // tombstone remembers the ID of a removed mutation, so that it cannot start again.
@@ -129,13 +129,13 @@ type tombstone struct {
 	expiresAt time.Time
 }
 
-func newLedger(cfg LedgerConfig, emit func(Action)) ledger {
-	return ledger{
-		cfg:           cfg,
-		emit:          emit,
-		entries:       make(map[string]*ledgerEntry),
-		tombstones:    make(map[string]tombstone),
-		accountLimits: make(map[string]int),
+func newLedger(cfg LedgerConfig, emit func(Action)) operationLedger {
+	return operationLedger{
+		cfg:                 cfg,
+		emit:                emit,
+		entries:             make(map[string]*ledgerEntry),
+		tombstones:          make(map[string]tombstone),
+		maxRunningByAccount: make(map[string]int),
 	}
 }
 
@@ -147,23 +147,23 @@ func addClamped(a, b uint64) uint64 {
 }
 
 // start handles a Start frame. It queues a new operation, resumes a known one, or rejects it.
-func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
+func (l *operationLedger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 	if e := l.entries[id]; e != nil {
 		l.resume(e, s)
 		return
 	}
 	e := &ledgerEntry{
-		id:        id,
-		account:   s.GetAccount(),
-		mutation:  s.GetMutation(),
-		operation: s.GetOperation(),
-		requested: true,
-		arrivedAt: now,
-		deadline:  now.Add(fromMilliseconds(s.GetDeadlineMs())),
+		id:              id,
+		account:         s.GetAccount(),
+		isMutation:      s.GetMutation(),
+		operation:       s.GetOperation(),
+		awaitedByBridge: true,
+		arrivedAt:       now,
+		deadline:        now.Add(fromMilliseconds(s.GetDeadlineMs())),
 	}
 	l.entries[id] = e
-	if e.mutation {
-		l.mutations++
+	if e.isMutation {
+		l.mutationCount++
 	}
 	m, hasTombstone := l.tombstones[id]
 	switch {
@@ -174,20 +174,20 @@ func (l *ledger) start(now time.Time, id string, s *linkv1.Start, served bool) {
 	case s.GetOutputOffset() > 0:
 		l.complete(e, resultLostOutcome("the output needed to resume the operation is no longer available"))
 	case l.shutdownReason != "":
-		l.complete(e, leavingOutcome(l.shutdownReason))
+		l.complete(e, retryElsewhereOutcome(l.shutdownReason))
 	case !served, s.GetOperation() == nil: // a nil Operation is a lookup by ID
-		l.complete(e, leavingOutcome("this agent does not serve account "+e.account))
+		l.complete(e, retryElsewhereOutcome("this agent does not serve account "+e.account))
 	case s.GetDeadlineMs() == 0:
 		l.complete(e, notStartedOutcome("the deadline had already been exceeded"))
-	case e.mutation && len(l.tombstones)+l.mutations > l.cfg.Marks:
+	case e.isMutation && len(l.tombstones)+l.mutationCount > l.cfg.Marks:
 		l.complete(e, notStartedOutcome("the agent has reached its limit of tracked changes; retry later"))
 	case !l.canAdmit(e.account):
 		l.complete(e, notStartedOutcome("the agent has too many pending operations for account "+e.account+"; retry later"))
 	default:
 		e.creditLimit = s.GetOutputCredit()
-		e.window = max(min(e.creditLimit, maxOutputWindow), minOutputBuffer)
+		e.outputWindow = max(min(e.creditLimit, maxOutputWindow), minOutputBufferBytes)
 		l.active = append(l.active, e)
-		l.startWaiting(now)
+		l.startWaitingOperations(now)
 	}
 }
 
@@ -204,7 +204,7 @@ func notStartedOutcome(reason string) *linkv1.Outcome {
 
 // leavingOutcome returns a NOT_STARTED outcome that lets the bridge wait for another process, because this process is
 // shutting down or no longer serves the account.
-func leavingOutcome(reason string) *linkv1.Outcome {
+func retryElsewhereOutcome(reason string) *linkv1.Outcome {
 	outcome := notStartedOutcome(reason)
 	outcome.Leaving = true
 	return outcome
@@ -216,16 +216,16 @@ func resultLostOutcome(reason string) *linkv1.Outcome {
 
 // resume handles a Start frame for a known operation by continuing its output at the caller's offset. This can happen
 // within one session, if a relaying bridge lost its connection to the session's bridge and reconnected.
-func (l *ledger) resume(e *ledgerEntry, s *linkv1.Start) {
+func (l *operationLedger) resume(e *ledgerEntry, s *linkv1.Start) {
 	if e.abandoned {
 		return
 	}
-	e.requested, e.outcomeSent = true, false
+	e.awaitedByBridge, e.outcomeSent = true, false
 	offset := s.GetOutputOffset()
 	e.creditLimit = max(e.creditLimit, addClamped(offset, s.GetOutputCredit()))
-	e.window = max(e.window, min(s.GetOutputCredit(), maxOutputWindow))
+	e.outputWindow = max(e.outputWindow, min(s.GetOutputCredit(), maxOutputWindow))
 	if offset < e.baseOffset || offset > e.endOffset {
-		l.loseOutput(e)
+		l.discardOutput(e)
 	} else {
 		e.sentOffset = offset
 		l.trimOutput(e)
@@ -234,7 +234,7 @@ func (l *ledger) resume(e *ledgerEntry, s *linkv1.Start) {
 }
 
 // requestCancel asks the shell, at most once, to cancel a running operation.
-func (l *ledger) requestCancel(e *ledgerEntry, reason string) {
+func (l *operationLedger) requestCancel(e *ledgerEntry, reason string) {
 	if !e.canceled {
 		e.canceled, e.cancelReason = true, reason
 		l.emit(CancelOperation{ID: e.id, Reason: reason})
@@ -242,18 +242,18 @@ func (l *ledger) requestCancel(e *ledgerEntry, reason string) {
 }
 
 // complete sets an entry's outcome, which is retained until the caller receives it.
-func (l *ledger) complete(e *ledgerEntry, outcome *linkv1.Outcome) {
+func (l *operationLedger) complete(e *ledgerEntry, outcome *linkv1.Outcome) {
 	l.active = removeEntry(l.active, e)
 	e.operation, e.outcome, e.state = nil, outcome, entryFinished
 	l.finished = append(l.finished, e)
 	if e.started {
-		l.results++
+		l.resultCount++
 	}
 	// Entries that never ran are small. They have a separate limit so that they cannot evict real results.
-	for l.results > l.cfg.Results {
+	for l.resultCount > l.cfg.Results {
 		l.evict(true)
 	}
-	for len(l.finished)-l.results > 4*l.cfg.Results {
+	for len(l.finished)-l.resultCount > 4*l.cfg.Results {
 		l.evict(false)
 	}
 	l.scheduleSend(e)
@@ -270,10 +270,10 @@ func removeEntry(list []*ledgerEntry, e *ledgerEntry) []*ledgerEntry {
 
 // evict removes the oldest finished entry whose started field matches. It prefers entries that no bridge is waiting
 // for.
-func (l *ledger) evict(started bool) {
+func (l *operationLedger) evict(started bool) {
 	var victim *ledgerEntry
 	for _, e := range l.finished {
-		if e.started == started && (victim == nil || victim.requested && !e.requested) {
+		if e.started == started && (victim == nil || victim.awaitedByBridge && !e.awaitedByBridge) {
 			victim = e
 		}
 	}
@@ -281,7 +281,7 @@ func (l *ledger) evict(started bool) {
 }
 
 // remove deletes a finished entry. A mutation leaves a tombstone, so that its ID never starts again.
-func (l *ledger) remove(e *ledgerEntry) {
+func (l *operationLedger) remove(e *ledgerEntry) {
 	if e.removed {
 		return
 	}
@@ -290,12 +290,12 @@ func (l *ledger) remove(e *ledgerEntry) {
 	delete(l.entries, e.id)
 	l.finished = removeEntry(l.finished, e)
 	if e.started {
-		l.results--
+		l.resultCount--
 	}
-	if !e.mutation {
+	if !e.isMutation {
 		return
 	}
-	l.mutations--
+	l.mutationCount--
 	m := tombstone{
 		state:     linkv1.Outcome_STATE_RESULT_LOST,
 		reason:    "the operation finished, but the agent no longer has its result",
@@ -308,7 +308,7 @@ func (l *ledger) remove(e *ledgerEntry) {
 }
 
 // cancel stops an operation. If the ID is unknown, it prevents the operation from starting later.
-func (l *ledger) cancel(now time.Time, id, reason string) {
+func (l *operationLedger) cancel(now time.Time, id, reason string) {
 	e := l.entries[id]
 	switch {
 	case e == nil:
@@ -328,7 +328,7 @@ func (l *ledger) cancel(now time.Time, id, reason string) {
 }
 
 // releaseResult removes a result that the caller has received. An unfinished operation is abandoned instead.
-func (l *ledger) releaseResult(id string) {
+func (l *operationLedger) releaseResult(id string) {
 	const reason = "the caller is no longer waiting for the result"
 	e := l.entries[id]
 	if e == nil {
@@ -343,14 +343,14 @@ func (l *ledger) releaseResult(id string) {
 	case entryRunning:
 		e.abandoned = true
 		l.freeChunks(e)
-		if !e.mutation {
+		if !e.isMutation {
 			l.requestCancel(e, reason)
 		}
 	}
 }
 
 // finish records the outcome of a running operation.
-func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
+func (l *operationLedger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 	e := l.entries[id]
 	if e == nil || e.state != entryRunning {
 		return
@@ -365,41 +365,41 @@ func (l *ledger) finish(now time.Time, id string, outcome *linkv1.Outcome) {
 		outcome.Reason = e.cancelReason // the shell does not have the reason
 	}
 	outcome.WaitedMs, outcome.RanMs = toMilliseconds(e.startedAt.Sub(e.arrivedAt)), toMilliseconds(now.Sub(e.startedAt))
-	l.running--
+	l.runningCount--
 	l.complete(e, outcome)
 	if e.abandoned && !e.removed {
 		l.remove(e)
 	}
-	l.startWaiting(now)
+	l.startWaitingOperations(now)
 }
 
 func toMilliseconds(d time.Duration) uint64 { return uint64(max(d.Milliseconds(), 0)) }
 
 // disconnect handles the end of a session. Running operations continue, and their results are sent when a bridge
 // requests them again.
-func (l *ledger) disconnect() {
+func (l *operationLedger) disconnect() {
 	for _, e := range l.entries {
-		e.requested, e.outcomeSent = false, false
+		e.awaitedByBridge, e.outcomeSent = false, false
 	}
 }
 
 // shutdown rejects all waiting and future operations.
-func (l *ledger) shutdown(reason string) {
+func (l *operationLedger) shutdown(reason string) {
 	l.shutdownReason = reason
 	for _, e := range append([]*ledgerEntry(nil), l.active...) {
 		if e.state == entryWaiting {
-			l.complete(e, leavingOutcome(reason))
+			l.complete(e, retryElsewhereOutcome(reason))
 		}
 	}
 }
 
 // isIdle reports whether no operation is active and no bridge is waiting for a result in this session.
-func (l *ledger) isIdle() bool {
+func (l *operationLedger) isIdle() bool {
 	if len(l.active) > 0 {
 		return false
 	}
 	for _, e := range l.finished {
-		if e.requested {
+		if e.awaitedByBridge {
 			return false
 		}
 	}
@@ -407,7 +407,7 @@ func (l *ledger) isIdle() bool {
 }
 
 // tick cancels operations that have exceeded their deadline, and removes expired results and tombstones.
-func (l *ledger) tick(now time.Time) {
+func (l *operationLedger) tick(now time.Time) {
 	for _, e := range append([]*ledgerEntry(nil), l.active...) {
 		switch {
 		case now.Before(e.deadline):

@@ -9,7 +9,7 @@ import (
 
 // loseOutput discards output that can no longer be delivered in full. A read is canceled, and its caller may retry. A
 // mutation keeps running and reports only that it finished.
-func (l *ledger) loseOutput(e *ledgerEntry) {
+func (l *operationLedger) discardOutput(e *ledgerEntry) {
 	const reason = "the agent discarded the output to free memory"
 	l.freeChunks(e)
 	e.sentOffset = e.endOffset
@@ -18,14 +18,14 @@ func (l *ledger) loseOutput(e *ledgerEntry) {
 		e.outcome = resultLostOutcome(reason)
 	case e.state == entryRunning:
 		e.outcome = resultLostOutcome(reason)
-		if !e.mutation {
+		if !e.isMutation {
 			l.requestCancel(e, reason)
 		}
 	}
 	l.scheduleSend(e)
 }
 
-func (l *ledger) freeChunks(e *ledgerEntry) {
+func (l *operationLedger) freeChunks(e *ledgerEntry) {
 	for _, c := range e.chunks {
 		l.outputBytes -= len(c)
 	}
@@ -33,21 +33,21 @@ func (l *ledger) freeChunks(e *ledgerEntry) {
 }
 
 // evictOutput discards the output of finished operations, oldest first, until n more bytes fit or none is left.
-func (l *ledger) evictOutput(n int) {
+func (l *operationLedger) evictOutput(n int) {
 	for _, requested := range []bool{false, true} {
 		for _, e := range l.finished {
 			if l.outputBytes+n <= l.cfg.Bytes {
 				return
 			}
-			if e.requested == requested && len(e.chunks) > 0 {
-				l.loseOutput(e)
+			if e.awaitedByBridge == requested && len(e.chunks) > 0 {
+				l.discardOutput(e)
 			}
 		}
 	}
 }
 
 // outputCapacity returns how many bytes an operation may write, given its credit and the available buffer space.
-func (l *ledger) outputCapacity(id string) int {
+func (l *operationLedger) outputCapacity(id string) int {
 	e := l.entries[id]
 	switch {
 	case e == nil || e.state != entryRunning:
@@ -58,21 +58,21 @@ func (l *ledger) outputCapacity(id string) int {
 	}
 	buffered := e.endOffset - e.baseOffset
 	allowed := uint64(0)
-	if e.creditLimit > e.endOffset && buffered < e.window {
-		allowed = min(e.creditLimit-e.endOffset, e.window-buffered)
+	if e.creditLimit > e.endOffset && buffered < e.outputWindow {
+		allowed = min(e.creditLimit-e.endOffset, e.outputWindow-buffered)
 	}
 	l.evictOutput(int(allowed))
 	if l.outputBytes+int(allowed) > l.cfg.Bytes {
 		maxBytes := uint64(max(l.cfg.Bytes-l.outputBytes, 0))
-		if buffered < minOutputBuffer {
-			maxBytes = max(maxBytes, minOutputBuffer-buffered)
+		if buffered < minOutputBufferBytes {
+			maxBytes = max(maxBytes, minOutputBufferBytes-buffered)
 		}
 		allowed = min(allowed, maxBytes)
 	}
 	return int(allowed)
 }
 
-func (l *ledger) appendOutput(id string, data []byte) {
+func (l *operationLedger) appendOutput(id string, data []byte) {
 	e := l.entries[id]
 	if e == nil || e.state != entryRunning || len(data) == 0 {
 		return
@@ -83,7 +83,7 @@ func (l *ledger) appendOutput(id string, data []byte) {
 		return
 	}
 	l.outputBytes += len(data)
-	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minOutputBuffer {
+	if n := len(e.chunks); n > 0 && len(e.chunks[n-1])+len(data) <= minOutputBufferBytes {
 		// Appending is safe, because frames that were already returned refer only to the earlier part of the chunk.
 		e.chunks[n-1] = append(e.chunks[n-1], data...)
 		data = nil
@@ -98,11 +98,11 @@ func (l *ledger) appendOutput(id string, data []byte) {
 
 // trimOutput frees the output that the caller has consumed, which is everything at least one window before the credit
 // limit.
-func (l *ledger) trimOutput(e *ledgerEntry) {
-	if e.creditLimit < e.window {
+func (l *operationLedger) trimOutput(e *ledgerEntry) {
+	if e.creditLimit < e.outputWindow {
 		return
 	}
-	consumed := min(e.creditLimit-e.window, e.sentOffset)
+	consumed := min(e.creditLimit-e.outputWindow, e.sentOffset)
 	for len(e.chunks) > 0 && e.baseOffset+uint64(len(e.chunks[0])) <= consumed {
 		e.baseOffset += uint64(len(e.chunks[0]))
 		l.outputBytes -= len(e.chunks[0])
@@ -111,29 +111,29 @@ func (l *ledger) trimOutput(e *ledgerEntry) {
 }
 
 // scheduleSend adds an entry to the send queue if it may have something to send.
-func (l *ledger) scheduleSend(e *ledgerEntry) {
-	if !e.queued && !e.removed && e.requested && !e.abandoned && (e.sentOffset < e.endOffset &&
+func (l *operationLedger) scheduleSend(e *ledgerEntry) {
+	if !e.inSendQueue && !e.removed && e.awaitedByBridge && !e.abandoned && (e.sentOffset < e.endOffset &&
 		e.sentOffset < e.creditLimit || l.canSendOutcome(e)) {
-		e.queued = true
+		e.inSendQueue = true
 		l.sendQueue.push(e)
 	}
 }
 
 // canSendOutcome reports whether the entry's outcome is ready to send. A read whose output was lost sends its outcome
 // before it has stopped.
-func (l *ledger) canSendOutcome(e *ledgerEntry) bool {
+func (l *operationLedger) canSendOutcome(e *ledgerEntry) bool {
 	return !e.outcomeSent && e.outcome != nil && e.sentOffset == e.endOffset && (e.state == entryFinished ||
-		!e.mutation)
+		!e.isMutation)
 }
 
-func (l *ledger) nextFrame() *linkv1.OperationUp {
+func (l *operationLedger) nextFrame() *linkv1.OperationUp {
 	for {
 		e, ok := l.sendQueue.pop()
 		if !ok {
 			return nil
 		}
-		e.queued = false
-		if e.removed || !e.requested || e.abandoned {
+		e.inSendQueue = false
+		if e.removed || !e.awaitedByBridge || e.abandoned {
 			continue
 		}
 		if data := e.nextOutput(); len(data) > 0 {

@@ -8,7 +8,7 @@ import "time"
 type accountUsage struct{ running, waiting int }
 
 // usageByAccount counts the running and waiting operations of each account.
-func (l *ledger) usageByAccount() map[string]accountUsage {
+func (l *operationLedger) usageByAccount() map[string]accountUsage {
 	usage := make(map[string]accountUsage)
 	for _, e := range l.active {
 		s := usage[e.account]
@@ -24,40 +24,40 @@ func (l *ledger) usageByAccount() map[string]accountUsage {
 
 // canRun reports whether an account with usage s may start another operation. An account with no running operation
 // always may.
-func (l *ledger) canRun(account string, s accountUsage) bool {
+func (l *operationLedger) canRun(account string, s accountUsage) bool {
 	maxRunning := l.cfg.Each
-	if limit := l.accountLimits[account]; limit > 0 {
+	if limit := l.maxRunningByAccount[account]; limit > 0 {
 		maxRunning = limit
 	}
-	return s.running == 0 || s.running < maxRunning && l.running < l.cfg.Running
+	return s.running == 0 || s.running < maxRunning && l.runningCount < l.cfg.Running
 }
 
 // setAccountLimit sets an account's concurrency limit. Zero restores the default. Running operations are not affected.
-func (l *ledger) setAccountLimit(now time.Time, account string, maxRunning int) {
-	if maxRunning == l.accountLimits[account] {
+func (l *operationLedger) setAccountLimit(now time.Time, account string, maxRunning int) {
+	if maxRunning == l.maxRunningByAccount[account] {
 		return
 	}
 	if maxRunning <= 0 {
-		delete(l.accountLimits, account)
+		delete(l.maxRunningByAccount, account)
 	} else {
-		l.accountLimits[account] = maxRunning
+		l.maxRunningByAccount[account] = maxRunning
 	}
-	l.startWaiting(now)
+	l.startWaitingOperations(now)
 }
 
 // canAdmit reports whether another operation for the account may start or be queued.
-func (l *ledger) canAdmit(account string) bool {
+func (l *operationLedger) canAdmit(account string) bool {
 	s := l.usageByAccount()[account]
 	if l.canRun(account, s) {
 		return true
 	}
-	full := len(l.active)-l.running >= l.cfg.Waiting
+	full := len(l.active)-l.runningCount >= l.cfg.Waiting
 	return l.cfg.Waiting > 0 && s.waiting < l.cfg.EachWaiting && (!full || s.waiting == 0)
 }
 
 // startWaiting starts waiting operations up to the limits. It picks the oldest operation of the account with the fewest
 // running.
-func (l *ledger) startWaiting(now time.Time) {
+func (l *operationLedger) startWaitingOperations(now time.Time) {
 	usage := l.usageByAccount()
 	for {
 		var next *ledgerEntry
@@ -73,12 +73,12 @@ func (l *ledger) startWaiting(now time.Time) {
 		s := usage[next.account]
 		usage[next.account] = accountUsage{running: s.running + 1, waiting: s.waiting - 1}
 		next.state, next.started, next.startedAt = entryRunning, true, now
-		l.running++
+		l.runningCount++
 		l.emit(StartOperation{
 			ID:        next.id,
 			Account:   next.account,
 			Operation: next.operation,
-			Mutation:  next.mutation,
+			Mutation:  next.isMutation,
 			Timeout:   next.deadline.Sub(now),
 		})
 		next.operation = nil

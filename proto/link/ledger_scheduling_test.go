@@ -84,7 +84,7 @@ func TestLedger_PrefersAccountWithFewestRunning(t *testing.T) {
 func TestLedger_AppliesAccountLimitChanges(t *testing.T) {
 	a, now, submit := newMultiAccountAgent(t, LedgerConfig{Running: 8, Waiting: 100, Each: 4, EachWaiting: 50})
 	setLimit := func(limit uint32) {
-		a.receiveVerdict(&linkv1.AccountVerdict{Account: "prod", Accepted: true,
+		a.receiveAccountDecision(&linkv1.AccountVerdict{Account: "prod", Accepted: true,
 			Settings: &linkv1.AccountSettings{OperationsAtOnce: limit}})
 	}
 	setLimit(1)

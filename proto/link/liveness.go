@@ -8,19 +8,19 @@ import "time"
 // closed connection. No other mechanism (keepalives, database rows, frame ages) times out a session.
 //
 // Each side uses only its own clock, so clock skew does not matter.
-type liveness struct {
+type livenessTracker struct {
 	interval, timeout               time.Duration
 	lastReceivedAt, lastHeartbeatAt time.Time
-	heartbeats                      uint64
+	heartbeatCount                  uint64
 }
 
 // reset restarts the timers, so that a new session gets the full timeout.
-func (l *liveness) reset(now time.Time, interval, timeout time.Duration) {
+func (l *livenessTracker) reset(now time.Time, interval, timeout time.Duration) {
 	l.interval, l.timeout = interval, timeout
 	l.lastReceivedAt, l.lastHeartbeatAt = now, now
 }
 
-func (l *liveness) recordFrame(now time.Time) {
+func (l *livenessTracker) recordFrame(now time.Time) {
 	if now.After(l.lastReceivedAt) {
 		l.lastReceivedAt = now
 	}
@@ -31,15 +31,15 @@ func (l *liveness) recordFrame(now time.Time) {
 const heartbeatTolerance = 250 * time.Millisecond
 
 // tryHeartbeat reports whether a heartbeat is due and, if so, records it as sent.
-func (l *liveness) tryHeartbeat(now time.Time) bool {
+func (l *livenessTracker) tryHeartbeat(now time.Time) bool {
 	if l.interval <= 0 || now.Sub(l.lastHeartbeatAt) < l.interval-min(heartbeatTolerance, l.interval/4) {
 		return false
 	}
 	l.lastHeartbeatAt = now
-	l.heartbeats++
+	l.heartbeatCount++
 	return true
 }
 
-func (l *liveness) hasTimedOut(now time.Time) bool {
+func (l *livenessTracker) hasTimedOut(now time.Time) bool {
 	return l.timeout > 0 && now.Sub(l.lastReceivedAt) >= l.timeout
 }

@@ -76,11 +76,11 @@ type openOperation struct {
 	startSent bool
 	// instance is the process that may have started the operation. firstStart is true if the last Start frame was the
 	// first one sent to that process. interruptedAt is when the operation last lost its session.
-	instance          string
-	firstStart        bool
-	interruptedAt     time.Time
-	sessionDeadline   time.Time
-	sentAt, outcomeAt time.Time
+	agentInstance             string
+	wasFirstStart             bool
+	interruptedAt             time.Time
+	sessionWaitDeadline       time.Time
+	sentAt, outcomeReceivedAt time.Time
 	// rejectedBy holds the processes that rejected the operation and will never start it.
 	rejectedBy map[string]*linkv1.Outcome
 
@@ -98,11 +98,11 @@ type operationSession struct {
 	// openedAt is when the stream opened.
 	openedAt time.Time
 	// returnsOperations is true if the session is a relay that returns operations instead of forwarding them.
-	returnsOperations bool
-	accounts          map[string]bool
+	relayStopped bool
+	accounts     map[string]bool
 	// sendQueue holds the frames to send. load counts the operations assigned to the session.
-	sendQueue queue[queuedFrame]
-	load      int
+	sendQueue      queue[queuedFrame]
+	operationCount int
 	// inReadyQueue is true while the session is in Operations.readySessions.
 	inReadyQueue bool
 }
@@ -113,7 +113,7 @@ const (
 	kindStart frameKind = iota
 	kindCancel
 	kindCredit
-	kindReceived
+	kindOutcomeAck
 )
 
 type queuedFrame struct {
@@ -148,17 +148,17 @@ func (o *Operations) Submit(now time.Time, r Request) error {
 	}
 	o.countByAccount[r.Account]++
 	op := &openOperation{
-		Request:         r,
-		wireID:          r.ID,
-		attempts:        1,
-		sessionDeadline: now.Add(r.AbsentWait),
-		grantedBytes:    uint64(o.cfg.Window),
+		Request:             r,
+		wireID:              r.ID,
+		attempts:            1,
+		sessionWaitDeadline: now.Add(r.AbsentWait),
+		grantedBytes:        uint64(o.cfg.Window),
 	}
 	o.byID[r.ID], o.byWireID[op.wireID] = op, op
 	o.operationList = append(o.operationList, op)
 	o.assign(now, op)
 	o.checkDeadlines(now, op)
-	o.compact()
+	o.removeFinished()
 	return nil
 }
 
@@ -171,9 +171,9 @@ func (o *Operations) Cancel(now time.Time, id, reason string) {
 	op.canceled, op.cancelReason = true, reason
 	op.cancelDeadline = earlierOf(op.Deadline, now).Add(o.cfg.Grace)
 	switch {
-	case op.instance == "" && !op.startSent:
+	case op.agentInstance == "" && !op.startSent:
 		o.finish(op, notStartedOutcome("canceled before it started: "+reason), false)
-		o.compact()
+		o.removeFinished()
 	case op.startSent:
 		o.enqueue(op.session, queuedFrame{kind: kindCancel, op: op, wireID: op.wireID})
 	}
@@ -201,7 +201,7 @@ func (o *Operations) Consumed(id string, bytes int) {
 
 // belongsTo reports whether the operation was sent to s or to another session of the same agent process.
 func (op *openOperation) belongsTo(s *operationSession) bool {
-	return op.session == s && op.startSent || op.instance == s.instance
+	return op.session == s && op.startSent || op.agentInstance == s.instance
 }
 
 // Ignores reports whether Received would ignore a session's frame, and why. late is true if no caller is waiting for
@@ -236,11 +236,11 @@ func (o *Operations) Received(now time.Time, session string, frame *linkv1.Opera
 	case *linkv1.OperationUp_Outcome:
 		// Let the agent release the result, even if the operation is unknown here.
 		if s.sendQueue.len() < 4*o.cfg.Open {
-			o.enqueue(s, queuedFrame{kind: kindReceived, wireID: frame.GetId()})
+			o.enqueue(s, queuedFrame{kind: kindOutcomeAck, wireID: frame.GetId()})
 		}
 		if owned {
 			o.handleOutcome(now, s, op, f.Outcome)
-			o.compact()
+			o.removeFinished()
 		}
 	}
 	return nil
@@ -269,7 +269,7 @@ func (o *Operations) handleOutput(op *openOperation, out *linkv1.Output) error {
 // handleOutcome finishes an operation. It reassigns the operation instead if the process did not start it, or lost the
 // result of a read before any output was delivered.
 func (o *Operations) handleOutcome(now time.Time, s *operationSession, op *openOperation, outcome *linkv1.Outcome) {
-	op.outcomeAt = now
+	op.outcomeReceivedAt = now
 	switch state := outcome.GetState(); {
 	case state == linkv1.Outcome_STATE_NOT_STARTED && op.receivedBytes == 0:
 		if op.rejectedBy == nil {
@@ -304,9 +304,9 @@ func (o *Operations) finish(op *openOperation, outcome *linkv1.Outcome, absent b
 		ID:       op.ID,
 		Outcome:  outcome,
 		Absent:   absent,
-		Instance: op.instance,
+		Instance: op.agentInstance,
 		Sent:     op.sentAt,
-		Told:     op.outcomeAt,
+		Told:     op.outcomeReceivedAt,
 	})
 	if o.countByAccount[op.Account]--; o.countByAccount[op.Account] == 0 {
 		delete(o.countByAccount, op.Account)
@@ -317,7 +317,7 @@ func (o *Operations) finish(op *openOperation, outcome *linkv1.Outcome, absent b
 }
 
 // compact removes finished operations from operationList.
-func (o *Operations) compact() {
+func (o *Operations) removeFinished() {
 	remaining := o.operationList[:0]
 	for _, op := range o.operationList {
 		if !op.done {
@@ -340,7 +340,7 @@ func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 			return nil
 		}
 		frame := &linkv1.OperationDown{Id: l.wireID}
-		if l.kind == kindReceived {
+		if l.kind == kindOutcomeAck {
 			frame.Frame = &linkv1.OperationDown_Received{Received: &linkv1.Received{}}
 			return frame
 		}
@@ -373,8 +373,8 @@ func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 
 // fillStart puts the operation's Start message into frame. From then on, the process may have started the operation.
 func (o *Operations) fillStart(now time.Time, op *openOperation, frame *linkv1.OperationDown) {
-	op.startSent, op.firstStart = true, op.instance == ""
-	op.instance = op.session.instance
+	op.startSent, op.wasFirstStart = true, op.agentInstance == ""
+	op.agentInstance = op.session.instance
 	if op.sentAt.IsZero() {
 		op.sentAt = now
 	}
@@ -410,7 +410,7 @@ func (o *Operations) Tick(now time.Time) {
 		o.assign(now, op)
 		o.checkDeadlines(now, op)
 	}
-	o.compact()
+	o.removeFinished()
 }
 
 // checkDeadlines finishes or cancels an operation that has timed out.
@@ -418,12 +418,12 @@ func (o *Operations) checkDeadlines(now time.Time, op *openOperation) {
 	if op.done {
 		return
 	}
-	started := op.instance != ""
+	started := op.agentInstance != ""
 	expired := !now.Before(op.Deadline)
 	switch {
 	case !started && expired:
 		o.finish(op, notStartedOutcome("the deadline was exceeded before the operation started"), op.session == nil)
-	case !started && op.session == nil && !now.Before(op.sessionDeadline):
+	case !started && op.session == nil && !now.Before(op.sessionWaitDeadline):
 		o.finish(op, notStartedOutcome("no agent is currently serving the account"), true)
 	case started && op.canceled && !now.Before(op.cancelDeadline), started && expired && op.session == nil:
 		o.finish(op, o.timeoutOutcome(op), false)

@@ -108,14 +108,14 @@ func (o *Operations) Returned(now time.Time, session, wireID string) {
 	if s == nil {
 		return
 	}
-	s.draining, s.returnsOperations = true, true
+	s.draining, s.relayStopped = true, true
 	if op := o.byWireID[wireID]; op != nil && op.session == s && op.startSent {
 		o.interrupt(now, op)
-		if op.firstStart {
+		if op.wasFirstStart {
 			o.becomeUnstarted(op)
 			op.sentAt = time.Time{}
 		}
-		if op.firstStart && op.canceled {
+		if op.wasFirstStart && op.canceled {
 			o.finish(op, notStartedOutcome("canceled before it started: "+op.cancelReason), false)
 		}
 	}
@@ -154,7 +154,7 @@ func (o *Operations) Lost(now time.Time, session string) {
 // unassign removes an operation from its session.
 func (o *Operations) unassign(op *openOperation) {
 	if op.session != nil {
-		op.session.load--
+		op.session.operationCount--
 	}
 	op.session, op.startSent = nil, false
 }
@@ -169,20 +169,20 @@ func (o *Operations) interrupt(now time.Time, op *openOperation) {
 // or that running it twice is harmless.
 func (o *Operations) becomeUnstarted(op *openOperation) {
 	o.unassign(op)
-	op.instance = ""
+	op.agentInstance = ""
 }
 
 // Busy reports whether the session has open operations or queued frames.
 func (o *Operations) Busy(session string) bool {
 	s := o.sessions[session]
-	return s != nil && s.streamOpen && (s.load > 0 || s.sendQueue.len() > 0)
+	return s != nil && s.streamOpen && (s.operationCount > 0 || s.sendQueue.len() > 0)
 }
 
 func (o *Operations) assignAll(now time.Time) {
 	for _, op := range o.operationList {
 		o.assign(now, op)
 	}
-	o.compact()
+	o.removeFinished()
 }
 
 // assign gives an unassigned operation to an eligible session, if there is one.
@@ -194,7 +194,7 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 	if s == nil {
 		return
 	}
-	if op.instance != "" && s.instance != op.instance {
+	if op.agentInstance != "" && s.instance != op.agentInstance {
 		// Another process started this read. Once output has been delivered, only that process can continue it.
 		if now.Before(op.interruptedAt.Add(o.cfg.Grace)) {
 			return
@@ -206,14 +206,14 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 		o.becomeUnstarted(op)
 	}
 	op.session, op.startSent = s, false
-	s.load++
+	s.operationCount++
 	o.enqueue(s, queuedFrame{kind: kindStart, op: op, wireID: op.wireID})
 }
 
 // pickSession returns the best session for an operation, or nil. It prefers the process that started the operation, and
 // never picks another process for a started mutation.
 func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSession {
-	if op.instance != "" {
+	if op.agentInstance != "" {
 		if s := o.pickResumeSession(now, op); s != nil || op.Mutation {
 			return s
 		}
@@ -225,7 +225,7 @@ func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSes
 		case best == nil:
 			best = s
 		case op.Spread || s.accounts[op.Account] == best.accounts[op.Account]:
-			if s.load < best.load {
+			if s.operationCount < best.operationCount {
 				best = s
 			}
 		case s.accounts[op.Account]:
@@ -239,12 +239,12 @@ func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSes
 // account. A process that has not declared the account within the grace period no longer serves it, but still has the
 // result, so it is queried by ID only (see fillStart).
 func (o *Operations) pickResumeSession(now time.Time, op *openOperation) (withdrawn *operationSession) {
-	sessions := o.sessionsByInstance[op.instance]
+	sessions := o.sessionsByInstance[op.agentInstance]
 	for i := len(sessions) - 1; i >= 0; i-- {
 		s := sessions[i]
 		_, serves := s.accounts[op.Account]
 		switch {
-		case s.returnsOperations:
+		case s.relayStopped:
 		case serves:
 			return s
 		case withdrawn == nil && !now.Before(s.openedAt.Add(o.cfg.Grace)):

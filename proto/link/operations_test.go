@@ -102,8 +102,8 @@ func TestLedger_EvictsFinishedOutputFirst(t *testing.T) {
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.Output("m2", make([]byte, 150<<10))
-	if n := a.OutputCapacity("r3"); n != minOutputBuffer {
-		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBuffer)
+	if n := a.OutputCapacity("r3"); n != minOutputBufferBytes {
+		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBufferBytes)
 	}
 	_, outcomes := drainOperationFrames(a)
 	if len(outcomes) != 1 || outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
@@ -115,13 +115,14 @@ func TestLedger_LostOutputCancelsReadButNotMutation(t *testing.T) {
 	invariant.AtMostOnce(t)
 	a, now := newConnectedAgent(t, LedgerConfig{})
 	for _, id := range []string{"r1", "m2"} {
-		a.ReceivedOperation(now, newStartFrame(id, id[0] == 'm', 0, minOutputBuffer))
-		a.Output(id, make([]byte, minOutputBuffer))
+		a.ReceivedOperation(now, newStartFrame(id, id[0] == 'm', 0, minOutputBufferBytes))
+		a.Output(id, make([]byte, minOutputBufferBytes))
 	}
 	drainOperationFrames(a)
 	for _, id := range []string{"r1", "m2"} {
 		a.ReceivedOperation(now,
-			&linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: minOutputBuffer}})
+			&linkv1.OperationDown{Id: id,
+				Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: minOutputBufferBytes}})
 	}
 	a.Lost(now, "")
 	connectAgent(a, now)
@@ -288,13 +289,13 @@ func TestOperations_LimitsAndSpreadsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range []string{"s1", "s2"} {
-		if n := o.sessions[s].load; n != 2 || !o.Busy(s) {
+		if n := o.sessions[s].operationCount; n != 2 || !o.Busy(s) {
 			t.Fatalf("%s has %d operations", s, n)
 		}
 	}
 	// When a session stops serving the account, its unsent operations are reassigned.
 	o.Withdraw(now, "s1", "prod")
-	if n := o.sessions["s2"].load; n != 4 {
+	if n := o.sessions["s2"].operationCount; n != 4 {
 		t.Fatalf("%d operations", n)
 	}
 }

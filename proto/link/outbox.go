@@ -21,12 +21,12 @@ type outbox struct {
 
 	head, tail *changeSet
 	// index locates unsent items. Maps never shrink, so a large index is replaced once it is empty.
-	index      map[itemKey]itemPosition
-	largeIndex bool
-	unacked    []sentStep
+	index        map[itemKey]itemPosition
+	indexIsLarge bool
+	unackedSteps []sentStep
 	// unsentChanges and unsentBytes count only unsent changes. bytes and changes also include unacknowledged changes.
-	unsentChanges, unsentBytes, bytes, changes int
-	lastSetID                                  uint64
+	unsentChanges, unsentBytes, totalBytes, totalChanges int
+	lastSetID                                            uint64
 }
 
 // maxRetainedIndexItems is the size of the largest index that is reused. Such an index takes about 30 KiB.
@@ -47,7 +47,7 @@ type outboxItem struct {
 	key    itemKey
 	change *linkv1.Change
 	size   int
-	group  *group
+	group  *groupSyncState
 }
 
 type itemPosition struct {
@@ -70,7 +70,7 @@ func (s *changeSet) largestItemSize() (size int) {
 }
 
 // earliest returns the earlier of two times, ignoring a zero time.
-func earliest(a, b time.Time) time.Time {
+func earliestNonZero(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
@@ -78,14 +78,14 @@ func earliest(a, b time.Time) time.Time {
 }
 
 // put adds a change set that was read at readAt. The groups function returns the group of a key.
-func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(itemKey) *group) {
+func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(itemKey) *groupSyncState) {
 	set, largest := changeSet{items: make([]outboxItem, 0, len(changes)), readAt: readAt}, 0
 	for _, c := range changes {
-		key, ok := itemOf(c)
+		key, ok := itemKeyOf(c)
 		if !ok {
 			continue
 		}
-		size := sizeOf(c)
+		size := estimateChangeSize(c)
 		if set.bytes > 0 && set.bytes+size-max(largest, size) > o.maxSetBytes {
 			o.add(&set)
 			set, largest = changeSet{readAt: readAt}, 0
@@ -115,7 +115,7 @@ func (o *outbox) add(set *changeSet) {
 		target = &changeSet{id: o.lastSetID, items: make([]outboxItem, 0, len(set.items))}
 		o.pushBack(target)
 	}
-	target.readAt = earliest(target.readAt, set.readAt)
+	target.readAt = earliestNonZero(target.readAt, set.readAt)
 	for i := range set.items {
 		if p, ok := o.index[set.items[i].key]; ok && p.set != target {
 			o.merge(target, p.set)
@@ -155,7 +155,7 @@ func (o *outbox) merge(target, set *changeSet) {
 		target.items = append(target.items, set.items[i])
 	}
 	target.bytes += set.bytes
-	target.readAt = earliest(target.readAt, set.readAt)
+	target.readAt = earliestNonZero(target.readAt, set.readAt)
 }
 
 // putItem adds an item to target, or replaces the item's older state if that is still unsent.
@@ -163,18 +163,18 @@ func (o *outbox) putItem(target *changeSet, it outboxItem) {
 	if p, ok := o.index[it.key]; ok {
 		old := &p.set.items[p.index]
 		p.set.bytes += it.size - old.size
-		o.bytes += it.size - old.size
+		o.totalBytes += it.size - old.size
 		o.unsentBytes += it.size - old.size
 		old.change, old.size = it.change, it.size
 		return
 	}
 	o.index[it.key] = itemPosition{target, len(target.items)}
-	o.largeIndex = o.largeIndex || len(o.index) > maxRetainedIndexItems
+	o.indexIsLarge = o.indexIsLarge || len(o.index) > maxRetainedIndexItems
 	target.items = append(target.items, it)
 	target.bytes += it.size
-	o.bytes += it.size
+	o.totalBytes += it.size
 	o.unsentBytes += it.size
-	o.changes++
+	o.totalChanges++
 	o.unsentChanges++
 	it.group.unsentChanges++
 }
@@ -225,20 +225,20 @@ func (o *outbox) takeBatch(maxBytes, maxChanges int) []*changeSet {
 		changes += len(set.items)
 		sets = append(sets, set)
 	}
-	if o.unsentChanges == 0 && o.largeIndex {
-		o.index, o.largeIndex = nil, false
+	if o.unsentChanges == 0 && o.indexIsLarge {
+		o.index, o.indexIsLarge = nil, false
 	}
 	return sets
 }
 
 func (o *outbox) recordSent(seq uint64, sets []*changeSet) {
-	o.unacked = append(o.unacked, sentStep{seq: seq, sets: sets})
+	o.unackedSteps = append(o.unackedSteps, sentStep{seq: seq, sets: sets})
 }
 
 // dropItem removes an item from a set returned by takeBatch, so that the item is not sent.
 func (o *outbox) dropItem(set *changeSet, index int) {
-	o.bytes -= set.items[index].size
-	o.changes--
+	o.totalBytes -= set.items[index].size
+	o.totalChanges--
 	set.bytes -= set.items[index].size
 	set.items = append(set.items[:index], set.items[index+1:]...)
 }
@@ -246,27 +246,27 @@ func (o *outbox) dropItem(set *changeSet, index int) {
 // ack removes the steps up to seq, and calls committed with the read time of each of their sets.
 func (o *outbox) ack(seq uint64, committed func(readAt time.Time)) {
 	n := 0
-	for n < len(o.unacked) && o.unacked[n].seq <= seq {
-		for _, set := range o.unacked[n].sets {
+	for n < len(o.unackedSteps) && o.unackedSteps[n].seq <= seq {
+		for _, set := range o.unackedSteps[n].sets {
 			if !set.readAt.IsZero() && len(set.items) > 0 {
 				committed(set.readAt)
 			}
-			o.bytes -= set.bytes
-			o.changes -= len(set.items)
+			o.totalBytes -= set.bytes
+			o.totalChanges -= len(set.items)
 		}
 		n++
 	}
-	left := copy(o.unacked, o.unacked[n:])
-	clear(o.unacked[left:])
-	o.unacked = o.unacked[:left]
+	left := copy(o.unackedSteps, o.unackedSteps[n:])
+	clear(o.unackedSteps[left:])
+	o.unackedSteps = o.unackedSteps[:left]
 }
 
 // requeue marks all unacknowledged changes as unsent, oldest first. Newer states replace older states.
 func (o *outbox) requeue() {
-	if len(o.unacked) == 0 {
+	if len(o.unackedSteps) == 0 {
 		return
 	}
-	unacked, pending := o.unacked, o.head
+	unacked, pending := o.unackedSteps, o.head
 	for set := pending; set != nil; set = set.next {
 		for i := range set.items {
 			set.items[i].group.unsentChanges--
@@ -296,8 +296,8 @@ func (o *outbox) reset() {
 }
 
 // forEachItem calls f for each unsent or unacknowledged item of the group.
-func (o *outbox) forEachItem(g *group, f func(*outboxItem)) {
-	for _, step := range o.unacked {
+func (o *outbox) forEachItem(g *groupSyncState, f func(*outboxItem)) {
+	for _, step := range o.unackedSteps {
 		for _, set := range step.sets {
 			forEachItemInSet(set, g, f)
 		}
@@ -310,7 +310,7 @@ func (o *outbox) forEachItem(g *group, f func(*outboxItem)) {
 	}
 }
 
-func forEachItemInSet(set *changeSet, g *group, f func(*outboxItem)) {
+func forEachItemInSet(set *changeSet, g *groupSyncState, f func(*outboxItem)) {
 	for i := range set.items {
 		if set.items[i].group == g {
 			f(&set.items[i])

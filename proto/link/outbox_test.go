@@ -19,7 +19,7 @@ func TestOutbox_DeliversLatestStatesAtomically(t *testing.T) {
 		caseSeed := firstSeed + uint64(n)
 		r := newSeededRand(caseSeed)
 		m := &outboxModel{t: t, seed: caseSeed, outbox: outbox{maxSetBytes: 500 + r.IntN(2_000)},
-			groups: map[groupKey]*group{}, latest: map[string]int{}, applied: map[string]int{},
+			groups: map[groupKey]*groupSyncState{}, latest: map[string]int{}, applied: map[string]int{},
 			itemsByPut: map[string][]string{}}
 		for range 60 {
 			m.step(r)
@@ -39,7 +39,7 @@ type outboxModel struct {
 	t      *testing.T
 	seed   uint64
 	outbox outbox
-	groups map[groupKey]*group
+	groups map[groupKey]*groupSyncState
 	seq    uint64
 
 	requeued        bool
@@ -49,10 +49,10 @@ type outboxModel struct {
 	itemsByPut map[string][]string
 }
 
-func (m *outboxModel) group(key itemKey) *group {
+func (m *outboxModel) group(key itemKey) *groupSyncState {
 	k := key.group()
 	if m.groups[k] == nil {
-		m.groups[k] = &group{key: k}
+		m.groups[k] = &groupSyncState{key: k}
 	}
 	return m.groups[k]
 }
@@ -123,7 +123,7 @@ func (m *outboxModel) checkAtomic(sets []*changeSet) {
 
 func (m *outboxModel) checkCounters() {
 	pending, bytes := 0, 0
-	seen := map[*group]int{}
+	seen := map[*groupSyncState]int{}
 	for set := m.outbox.head; set != nil; set = set.next {
 		size := 0
 		for _, it := range set.items {
@@ -137,7 +137,7 @@ func (m *outboxModel) checkCounters() {
 		bytes += size
 	}
 	changes := pending
-	for _, f := range m.outbox.unacked {
+	for _, f := range m.outbox.unackedSteps {
 		for _, set := range f.sets {
 			bytes += set.bytes
 			changes += len(set.items)
@@ -148,9 +148,9 @@ func (m *outboxModel) checkCounters() {
 			m.t.Fatalf("seed %d: a group counts %d unsent changes and has %d", m.seed, g.unsentChanges, seen[g])
 		}
 	}
-	if pending != m.outbox.unsentChanges || bytes != m.outbox.bytes || changes != m.outbox.changes {
-		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.outbox.unsentChanges, m.outbox.bytes,
-			m.outbox.changes, pending, bytes, changes)
+	if pending != m.outbox.unsentChanges || bytes != m.outbox.totalBytes || changes != m.outbox.totalChanges {
+		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.outbox.unsentChanges, m.outbox.totalBytes,
+			m.outbox.totalChanges, pending, bytes, changes)
 	}
 }
 
@@ -161,8 +161,8 @@ func (m *outboxModel) checkFinalState() {
 		}
 	}
 	m.checkCounters()
-	if m.outbox.bytes != 0 || m.outbox.changes != 0 {
-		m.t.Fatalf("seed %d: %d changes are left", m.seed, m.outbox.changes)
+	if m.outbox.totalBytes != 0 || m.outbox.totalChanges != 0 {
+		m.t.Fatalf("seed %d: %d changes are left", m.seed, m.outbox.totalChanges)
 	}
 }
 
@@ -173,8 +173,8 @@ func TestOutbox_SplitsOversizedSet(t *testing.T) {
 		name := fmt.Sprint(i)
 		set = append(set, putRow("pod", name, modelBody("pod", name, 1)))
 	}
-	g := &group{}
-	box.put(set, time.Time{}, func(itemKey) *group { return g })
+	g := &groupSyncState{}
+	box.put(set, time.Time{}, func(itemKey) *groupSyncState { return g })
 	frames := 0
 	for box.unsentChanges > 0 {
 		for _, s := range box.takeBatch(1, 1) {
@@ -191,11 +191,13 @@ func TestOutbox_SplitsOversizedSet(t *testing.T) {
 
 func TestOutbox_KeepsLargeBodyWithItsLinks(t *testing.T) {
 	box := outbox{maxSetBytes: 300}
-	g := &group{}
+	g := &groupSyncState{}
 	put := func(body []byte) {
 		box.put([]*linkv1.Change{putRow("pod", "large", body),
 			putLink(&linkv1.Link{From: &linkv1.Key{Type: "pod", Name: "large"},
-				To: &linkv1.Key{Type: "replicaSet", Name: "rs"}})}, time.Time{}, func(itemKey) *group { return g })
+				To: &linkv1.Key{Type: "replicaSet", Name: "rs"}})}, time.Time{}, func(itemKey) *groupSyncState {
+			return g
+		})
 	}
 	put(make([]byte, 10_000))
 	put(make([]byte, 11_000))
@@ -208,10 +210,10 @@ func TestOutbox_KeepsLargeBodyWithItsLinks(t *testing.T) {
 
 func TestOutbox_ReportsOldestReadTime(t *testing.T) {
 	box := outbox{maxSetBytes: 100_000}
-	g := &group{}
+	g := &groupSyncState{}
 	at := func(second int) time.Time { return time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC) }
 	put := func(name string, read time.Time) {
-		box.put([]*linkv1.Change{putRow("pod", name, modelBody("pod", name, 1))}, read, func(itemKey) *group {
+		box.put([]*linkv1.Change{putRow("pod", name, modelBody("pod", name, 1))}, read, func(itemKey) *groupSyncState {
 			return g
 		})
 	}
@@ -225,7 +227,7 @@ func TestOutbox_ReportsOldestReadTime(t *testing.T) {
 	box.recordSent(2, box.takeBatch(1<<20, 100))
 	var reads []int
 	box.ack(2, func(read time.Time) { reads = append(reads, read.Second()) })
-	if !slices.Equal(reads, []int{1, 2}) || box.changes != 0 {
-		t.Errorf("%v, %d changes are left", reads, box.changes)
+	if !slices.Equal(reads, []int{1, 2}) || box.totalChanges != 0 {
+		t.Errorf("%v, %d changes are left", reads, box.totalChanges)
 	}
 }

@@ -19,11 +19,11 @@ const (
 )
 
 // comparison is the bridge's comparison state for one group during one attach.
-type comparison struct {
+type groupComparison struct {
 	// hasPermit is true if the agent may send a snapshot, which uses one of the session's resync slots. The permit
 	// expires ResyncWait after lastActivityAt.
-	hasPermit      bool
-	lastActivityAt time.Time
+	hasResyncPermit bool
+	lastActivityAt  time.Time
 	// awaitingPermit is true while the group is queued for a permit. The permit is sent as the verdict for step
 	// digestSeq.
 	awaitingPermit bool
@@ -36,19 +36,19 @@ type comparison struct {
 	// inSync is true if the group was already reported as in sync, so that another match needs no Note.
 	inSync bool
 	// recheckRequested is true if a caller of Bridge.Recheck is waiting for the comparison to finish.
-	recheckRequested bool
+	manualCheckPending bool
 	// predatesRecheck is true if the comparison in progress may have read its rows before the recheck was requested.
-	predatesRecheck bool
+	predatesManualCheck bool
 	// settledDigest is the digest of the tables when the last comparison ended, whether or not it matched. It is nil if
 	// no comparison has ended since the agent last changed the group.
-	settledDigest *Rows
+	lastComparedDigest *Rows
 }
 
 // Rows is the digest of a group's rows in the tables.
 type Rows struct{ Count, Xor uint64 }
 
 // permitRequest is a group whose verdict is delayed until a resync slot is free.
-type permitRequest struct {
+type resyncPermitRequest struct {
 	acc   *bridgeAccount
 	epoch uint64
 	key   groupKey
@@ -57,24 +57,24 @@ type permitRequest struct {
 // ensureComparison creates the comparison state of a group if necessary. It returns false if the key has no type or the
 // account has too many groups.
 func (acc *bridgeAccount) ensureComparison(key groupKey) bool {
-	if acc.groups[key] != nil {
+	if acc.comparisons[key] != nil {
 		return true
 	}
-	if key.typ == "" || len(acc.groups) >= maxGroups {
+	if key.typ == "" || len(acc.comparisons) >= maxGroups {
 		return false
 	}
-	if acc.groups == nil {
-		acc.groups = make(map[groupKey]*comparison)
+	if acc.comparisons == nil {
+		acc.comparisons = make(map[groupKey]*groupComparison)
 	}
-	acc.groups[key] = &comparison{}
+	acc.comparisons[key] = &groupComparison{}
 	return true
 }
 
 // compareDigest responds to a digest. A group that differs gets a permit to send its snapshot once a resync slot is
 // free.
 func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestResult) {
-	key := groupOf(d.GetGroup())
-	c := acc.groups[key]
+	key := groupKeyOf(d.GetGroup())
+	c := acc.comparisons[key]
 	note := Note{Account: acc.name, Epoch: acc.epoch, Group: d.GetGroup()}
 	verdict := &linkv1.Verdict{Account: acc.name, Epoch: acc.epoch, Seq: r.Seq, Group: d.GetGroup()}
 	result := [4]uint64{d.GetCount(), d.GetXor(), r.Count, r.Xor}
@@ -82,34 +82,35 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		// The agent abandoned its snapshot.
 		acc.snapshot = nil
 	}
-	predatesRecheck := c.predatesRecheck
-	c.predatesRecheck = false
+	predatesRecheck := c.predatesManualCheck
+	c.predatesManualCheck = false
 	switch {
 	case d.GetCount() == r.Count && d.GetXor() == r.Xor:
 		b.releasePermit(c)
 		if !predatesRecheck {
-			b.finishRecheck(acc, c, d.GetGroup(), "agreed")
+			b.finishManualCheck(acc, c, d.GetGroup(), "agreed")
 		}
 		if c.inSync {
 			note.What = 0
 		} else {
 			note.What = NoteAgreed
 		}
-		*c = comparison{inSync: true, recheckRequested: c.recheckRequested, settledDigest: &Rows{r.Count, r.Xor}}
+		*c = groupComparison{inSync: true, manualCheckPending: c.manualCheckPending, lastComparedDigest: &Rows{r.Count,
+			r.Xor}}
 		verdict.Equal, verdict.Group = true, nil // the common case; Seq already identifies the group
 	case c.recordMismatch(result):
 		b.releasePermit(c)
-		b.finishRecheck(acc, c, d.GetGroup(), "gave up")
-		*c = comparison{settledDigest: &Rows{r.Count, r.Xor}}
+		b.finishManualCheck(acc, c, d.GetGroup(), "gave up")
+		*c = groupComparison{lastComparedDigest: &Rows{r.Count, r.Xor}}
 		verdict.GiveUp, note.What = true, NoteGaveUp
 	default:
 		note.What, c.inSync = NoteDiffers, false
 		b.emit(note)
 		c.digestSeq = r.Seq
-		if !c.hasPermit {
+		if !c.hasResyncPermit {
 			if !c.awaitingPermit {
 				c.awaitingPermit = true
-				b.permitQueue.push(permitRequest{acc: acc, epoch: acc.epoch, key: key})
+				b.permitQueue.push(resyncPermitRequest{acc: acc, epoch: acc.epoch, key: key})
 			}
 			b.grantPermits()
 			return
@@ -122,7 +123,7 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 		b.emit(note)
 	}
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: verdict}})
-	if c.recheckRequested {
+	if c.manualCheckPending {
 		b.sendCompareRequest(acc, key) // the agent ignored the request while it awaited the verdict
 	}
 }
@@ -132,13 +133,13 @@ func (b *Bridge) sendCompareRequest(acc *bridgeAccount, key groupKey) {
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{
 		Account: acc.name,
 		Epoch:   acc.epoch,
-		Group:   key.message(),
+		Group:   key.toProto(),
 	}}})
 }
 
 // receiveCompared records the agent's results of comparisons from before this session. Results from this session take
 // precedence.
-func (b *Bridge) receiveCompared(f *linkv1.Compared) {
+func (b *Bridge) receiveSyncStatus(f *linkv1.Compared) {
 	acc := b.accounts[f.GetAccount()]
 	if !acc.isAttachedAt(f.GetEpoch()) {
 		b.emit(Note{What: NoteDiscarded, Account: f.GetAccount(), Epoch: f.GetEpoch()})
@@ -146,13 +147,13 @@ func (b *Bridge) receiveCompared(f *linkv1.Compared) {
 	}
 	for i, groups := range [][]*linkv1.Group{f.GetAgreed(), f.GetOpen()} {
 		for _, g := range groups {
-			key := groupOf(g)
+			key := groupKeyOf(g)
 			if !acc.ensureComparison(key) {
-				b.protocolError(fmt.Sprintf("the agent compared more than %d cache groups of account %q, or a group without a type",
+				b.closeWithProtocolError(fmt.Sprintf("the agent compared more than %d cache groups of account %q, or a group without a type",
 					maxGroups, acc.name))
 				return
 			}
-			if c := acc.groups[key]; *c == (comparison{}) {
+			if c := acc.comparisons[key]; *c == (groupComparison{}) {
 				c.inSync = i == 0
 				b.emit(Note{What: NoteRemembered, Account: acc.name, Epoch: acc.epoch, Group: g, Agreed: c.inSync})
 			}
@@ -169,23 +170,23 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 	if acc == nil || acc.phase != phaseAttached {
 		return nil
 	}
-	for _, key := range sortedGroups(acc.groups) {
-		if typ != "" && key.typ != typ && key.rel != typ {
+	for _, key := range sortedGroupKeys(acc.comparisons) {
+		if typ != "" && key.typ != typ && key.relType != typ {
 			continue
 		}
-		groups = append(groups, key.message())
-		b.requestRecheck(acc, key)
+		groups = append(groups, key.toProto())
+		b.requestManualCheck(acc, key)
 	}
 	return groups
 }
 
 // requestRecheck requests a comparison that reads the rows after this call. A comparison in progress may have read them
 // earlier, and the agent ignores requests while it awaits a verdict, so the request is then repeated.
-func (b *Bridge) requestRecheck(acc *bridgeAccount, key groupKey) {
-	if c := acc.groups[key]; c != nil {
-		c.recheckRequested = true
-		if d := acc.blockingStep.frame.GetDigest(); d != nil && groupOf(d.GetGroup()) == key {
-			c.predatesRecheck = true
+func (b *Bridge) requestManualCheck(acc *bridgeAccount, key groupKey) {
+	if c := acc.comparisons[key]; c != nil {
+		c.manualCheckPending = true
+		if d := acc.blockingStep.frame.GetDigest(); d != nil && groupKeyOf(d.GetGroup()) == key {
+			c.predatesManualCheck = true
 		}
 	}
 	b.sendCompareRequest(acc, key)
@@ -195,8 +196,8 @@ func (b *Bridge) requestRecheck(acc *bridgeAccount, key groupKey) {
 // comparison
 // has ended since the agent last changed the group.
 func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
-	if acc := b.accounts[account]; acc != nil && acc.groups[groupOf(g)] != nil {
-		return acc.groups[groupOf(g)].settledDigest
+	if acc := b.accounts[account]; acc != nil && acc.comparisons[groupKeyOf(g)] != nil {
+		return acc.comparisons[groupKeyOf(g)].lastComparedDigest
 	}
 	return nil
 }
@@ -206,19 +207,19 @@ func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
 func (b *Bridge) RequestComparison(now time.Time, account string, g *linkv1.Group) {
 	b.advanceClock(now)
 	if acc := b.accounts[account]; acc != nil && acc.phase == phaseAttached {
-		b.requestRecheck(acc, groupOf(g))
+		b.requestManualCheck(acc, groupKeyOf(g))
 	}
 }
 
-func (b *Bridge) finishRecheck(acc *bridgeAccount, c *comparison, g *linkv1.Group, result string) {
-	if c.recheckRequested {
-		c.recheckRequested = false
+func (b *Bridge) finishManualCheck(acc *bridgeAccount, c *groupComparison, g *linkv1.Group, result string) {
+	if c.manualCheckPending {
+		c.manualCheckPending = false
 		b.emit(Note{What: NoteChecked, Account: acc.name, Epoch: acc.epoch, Group: g, Reason: result})
 	}
 }
 
 // recordMismatch counts a digest mismatch and reports whether the bridge should give up on resyncing.
-func (c *comparison) recordMismatch(result [4]uint64) bool {
+func (c *groupComparison) recordMismatch(result [4]uint64) bool {
 	if c.resynced {
 		c.totalFailures++
 		if c.identicalFailures > 0 && c.lastDigests == result {
@@ -232,9 +233,9 @@ func (c *comparison) recordMismatch(result [4]uint64) bool {
 	return c.identicalFailures >= maxIdenticalResyncs || c.totalFailures >= maxResyncs
 }
 
-func (b *Bridge) releasePermit(c *comparison) {
-	if c != nil && c.hasPermit {
-		c.hasPermit = false
+func (b *Bridge) releasePermit(c *groupComparison) {
+	if c != nil && c.hasResyncPermit {
+		c.hasResyncPermit = false
 		b.activeResyncs--
 	}
 }
@@ -249,22 +250,22 @@ func (b *Bridge) grantPermits() {
 		if b.accounts[p.acc.name] != p.acc || p.acc.epoch != p.epoch {
 			continue
 		}
-		c := p.acc.groups[p.key]
+		c := p.acc.comparisons[p.key]
 		if !c.awaitingPermit {
 			// The group came into sync in the meantime.
 			continue
 		}
-		c.awaitingPermit, c.hasPermit, c.lastActivityAt = false, true, b.now
+		c.awaitingPermit, c.hasResyncPermit, c.lastActivityAt = false, true, b.now
 		b.activeResyncs++
 		b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{
-			Account: p.acc.name, Epoch: p.epoch, Seq: c.digestSeq, Group: p.key.message()}}})
+			Account: p.acc.name, Epoch: p.epoch, Seq: c.digestSeq, Group: p.key.toProto()}}})
 	}
 }
 
 // expirePermits revokes permits whose snapshot does not arrive in time, for example because the agent's watch broke.
 func (b *Bridge) expirePermits(acc *bridgeAccount) {
-	for _, c := range acc.groups {
-		if c.hasPermit && b.now.Sub(c.lastActivityAt) >= b.cfg.ResyncWait {
+	for _, c := range acc.comparisons {
+		if c.hasResyncPermit && b.now.Sub(c.lastActivityAt) >= b.cfg.ResyncWait {
 			b.releasePermit(c)
 		}
 	}
@@ -275,14 +276,14 @@ func (b *Bridge) expirePermits(acc *bridgeAccount) {
 // Rows that are missing from the pages are swept after the last page. Items that are missing from the tables, or
 // differ, are requested immediately. Items that change between the first and the last page are neither swept nor
 // requested, because the change is newer than the loaded rows and possibly newer than the page.
-type snapshot struct {
+type snapshotDiff struct {
 	key   groupKey
 	group *linkv1.Group
 	// invalid is true if pages are acknowledged but ignored, because the agent had no permit or too many items changed.
 	invalid          bool
 	loaded, sweeping bool
-	rows             []*linkv1.Entry
-	cursor           int
+	storedRows       []*linkv1.Entry
+	storedRowIndex   int
 	lastKey          string
 	changedKeys      map[string]struct{}
 	changedKeyBytes  int
@@ -290,52 +291,52 @@ type snapshot struct {
 }
 
 // markChanged records that an item changed during the snapshot.
-func (s *snapshot) markChanged(key string) {
+func (s *snapshotDiff) markChanged(key string) {
 	if s.invalid {
 		return
 	}
 	const overhead = 32
 	if s.changedKeyBytes += len(key) + overhead; s.changedKeyBytes > maxChangedKeyBytes {
-		*s = snapshot{key: s.key, group: s.group, invalid: true, lastKey: s.lastKey}
+		*s = snapshotDiff{key: s.key, group: s.group, invalid: true, lastKey: s.lastKey}
 		return
 	}
 	s.changedKeys[key] = struct{}{}
 }
 
-func (s *snapshot) load(rows []*linkv1.Entry) {
+func (s *snapshotDiff) load(rows []*linkv1.Entry) {
 	less := func(i, j int) bool { return rows[i].GetKey() < rows[j].GetKey() }
 	if !sort.SliceIsSorted(rows, less) {
 		sort.Slice(rows, less)
 	}
-	s.rows, s.loaded = rows, true
+	s.storedRows, s.loaded = rows, true
 }
 
 // diffPage compares a page with the loaded rows and returns the keys to request from the agent.
-func (s *snapshot) diffPage(page *linkv1.Page) (wanted []string) {
+func (s *snapshotDiff) diffPage(page *linkv1.Page) (wanted []string) {
 	for _, e := range page.GetEntries() {
-		for s.cursor < len(s.rows) && s.rows[s.cursor].GetKey() < e.GetKey() {
-			s.staleKeys = append(s.staleKeys, s.rows[s.cursor].GetKey())
-			s.cursor++
+		for s.storedRowIndex < len(s.storedRows) && s.storedRows[s.storedRowIndex].GetKey() < e.GetKey() {
+			s.staleKeys = append(s.staleKeys, s.storedRows[s.storedRowIndex].GetKey())
+			s.storedRowIndex++
 		}
 		same := false
-		if s.cursor < len(s.rows) && s.rows[s.cursor].GetKey() == e.GetKey() {
-			same = s.rows[s.cursor].GetHash() == e.GetHash()
-			s.cursor++
+		if s.storedRowIndex < len(s.storedRows) && s.storedRows[s.storedRowIndex].GetKey() == e.GetKey() {
+			same = s.storedRows[s.storedRowIndex].GetHash() == e.GetHash()
+			s.storedRowIndex++
 		}
 		if _, changed := s.changedKeys[e.GetKey()]; !same && !changed {
 			wanted = append(wanted, e.GetKey())
 		}
 	}
 	if page.GetEnd() {
-		for ; s.cursor < len(s.rows); s.cursor++ {
-			s.staleKeys = append(s.staleKeys, s.rows[s.cursor].GetKey())
+		for ; s.storedRowIndex < len(s.storedRows); s.storedRowIndex++ {
+			s.staleKeys = append(s.staleKeys, s.storedRows[s.storedRowIndex].GetKey())
 		}
 	}
 	return wanted
 }
 
 // keysToSweep returns the keys of the rows that are missing from the complete snapshot.
-func (s *snapshot) keysToSweep() []string {
+func (s *snapshotDiff) keysToSweep() []string {
 	keys := s.staleKeys[:0]
 	for _, k := range s.staleKeys {
 		if _, changed := s.changedKeys[k]; !changed {
@@ -347,39 +348,39 @@ func (s *snapshot) keysToSweep() []string {
 
 // handlePage validates and processes one page of a snapshot.
 func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Page) {
-	key := groupOf(page.GetGroup())
+	key := groupKeyOf(page.GetGroup())
 	if page.GetBegin() {
 		if !acc.ensureComparison(key) {
-			b.protocolError(fmt.Sprintf(
+			b.closeWithProtocolError(fmt.Sprintf(
 				"the agent sent snapshots of more than %d cache groups of account %q, or of a group without a type",
 				maxGroups, acc.name))
 			return
 		}
 		if acc.snapshot != nil {
-			b.releasePermit(acc.groups[acc.snapshot.key])
+			b.releasePermit(acc.comparisons[acc.snapshot.key])
 		}
-		acc.snapshot = &snapshot{
+		acc.snapshot = &snapshotDiff{
 			key:         key,
 			group:       page.GetGroup(),
-			invalid:     !acc.groups[key].hasPermit,
+			invalid:     !acc.comparisons[key].hasResyncPermit,
 			changedKeys: make(map[string]struct{}),
 		}
 	}
 	if acc.snapshot == nil || acc.snapshot.key != key {
-		b.protocolError(fmt.Sprintf("the agent sent a page of group %s/%s of account %q without its first page", key.typ,
-			key.rel, acc.name))
+		b.closeWithProtocolError(fmt.Sprintf("the agent sent a page of group %s/%s of account %q without its first page", key.typ,
+			key.relType, acc.name))
 		return
 	}
 	for _, e := range page.GetEntries() {
 		if e.GetKey() <= acc.snapshot.lastKey {
-			b.protocolError(fmt.Sprintf("the pages of group %s/%s of account %q are not in key order", key.typ,
-				key.rel, acc.name))
+			b.closeWithProtocolError(fmt.Sprintf("the pages of group %s/%s of account %q are not in key order", key.typ,
+				key.relType, acc.name))
 			return
 		}
 		acc.snapshot.lastKey = e.GetKey()
 	}
 	acc.blockingStep = s
-	acc.groups[key].lastActivityAt = b.now
+	acc.comparisons[key].lastActivityAt = b.now
 	switch {
 	case acc.snapshot.invalid:
 		if page.GetEnd() {
@@ -421,7 +422,7 @@ func (b *Bridge) comparePage(acc *bridgeAccount, page *linkv1.Page) {
 
 // endSnapshot acknowledges the last page of a complete snapshot and releases its permit.
 func (b *Bridge) endSnapshot(acc *bridgeAccount) {
-	c := acc.groups[acc.snapshot.key]
+	c := acc.comparisons[acc.snapshot.key]
 	acc.snapshot = nil
 	c.resynced = true
 	b.releasePermit(c)

@@ -237,7 +237,7 @@ func entriesText(p *linkv1.Page) string {
 func changesText(changes []*linkv1.Change) string {
 	var list []string
 	for _, c := range changes {
-		key, _ := itemOf(c)
+		key, _ := itemKeyOf(c)
 		name := key.from.name
 		if key.from.typ != podType {
 			name = key.from.typ + ":" + name
@@ -329,7 +329,7 @@ func requestText(a Action) string {
 
 func (acc *agentAccount) outboxText() string {
 	var list []string
-	for _, f := range acc.outbox.unacked {
+	for _, f := range acc.outbox.unackedSteps {
 		for _, set := range f.sets {
 			list = append(list, "sent "+setText(set))
 		}
@@ -358,7 +358,7 @@ func stateText(acc *agentAccount) string {
 		stageOutOfSync: "unequal", stagePaging: "paging",
 		stagePagesSent: "ended", stageInSync: "agreed", stageBackoff: "resting"}
 	for _, g := range acc.groupList {
-		text += fmt.Sprintf(", %s %s", groupText(g.message), names[g.stage])
+		text += fmt.Sprintf(", %s %s", groupText(g.protoGroup), names[g.stage])
 	}
 	return text
 }

@@ -103,9 +103,9 @@ func (s *simulation) divergence() string {
 			return n.name + " has no session"
 		}
 		for _, acc := range n.core.accountList {
-			if acc.outbox.changes > 0 || acc.wantedCount > 0 {
+			if acc.outbox.totalChanges > 0 || acc.requestedItemCount > 0 {
 				return fmt.Sprintf("%s: %d changes of %s are in the outbox, %d items are wanted", n.name,
-					acc.outbox.changes, acc.name, acc.wantedCount)
+					acc.outbox.totalChanges, acc.name, acc.requestedItemCount)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func (s *simulation) recordInventoryFrame(n *agentNode, f *linkv1.InventoryUp) {
 	case f.GetPage() != nil:
 		if f.GetPage().GetEnd() {
 			s.lastPages[stepKey{epochKey{f.GetAccount(), n.instance(), f.GetEpoch()},
-				f.GetSeq()}] = groupOf(f.GetPage().GetGroup())
+				f.GetSeq()}] = groupKeyOf(f.GetPage().GetGroup())
 		} else if s.mutant == sweepsPartialSnapshot {
 			f.GetPage().End = true
 		}
@@ -65,7 +65,7 @@ func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 		s.fail("a sweep of %s at epoch %d was committed while the fence was at %d", w.Account, w.Epoch, t.epoch)
 		return
 	}
-	key := groupOf(w.Group)
+	key := groupKeyOf(w.Group)
 	if s.lastPages[stepKey{epochKey{w.Account, w.Instance, w.Epoch}, w.Seq}] != key {
 		s.fail("group %v of %s was swept by step %d, which did not end a complete snapshot", key, w.Account, w.Seq)
 	}
@@ -78,7 +78,7 @@ func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 		for _, k := range w.Keys {
 			if g := acc.groups[key]; key == podGroup && s.clusters[w.Account].isUnchangedSince(strings.TrimPrefix(k,
 				"ns/"),
-				n.eventsAtAttach[w.Account]) && g.rejected[k] == 0 {
+				n.eventsAtAttach[w.Account]) && g.rejectedItems[k] == 0 {
 				s.fail("%s of %s was swept, and its object has been there since before the attach", k, w.Account)
 			}
 			if _, has := n.records[w.Account].groups[key][k]; has && !s.isInFlightOrRejected(n, acc, key, k) {
@@ -91,13 +91,13 @@ func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 func (s *simulation) isInFlightOrRejected(n *agentNode, acc *agentAccount, key groupKey, k string) bool {
 	g, found := acc.groups[key], false
 	acc.outbox.forEachItem(g, func(it *outboxItem) {
-		entry := rowKey(it.key.from)
+		entry := rowEntryKey(it.key.from)
 		if l := linkOf(it.change); l != nil {
 			entry = modelLinkID(acc.name, l)
 		}
 		found = found || entry == k
 	})
-	_, rejected := g.rejected[k]
+	_, rejected := g.rejectedItems[k]
 	return found || rejected
 }
 
@@ -138,11 +138,11 @@ func (s *simulation) checkLimits() {
 	for _, n := range s.agents {
 		sum := 0
 		for _, acc := range n.core.accountList {
-			sum += acc.outbox.bytes
-			if acc.outbox.bytes > n.core.cfg.OutboxBytes+frame || acc.outbox.bytes < 0 ||
-				acc.outbox.unsentChanges < 0 || acc.wantedCount < 0 {
-				s.fail("%s: the outbox of %s has %d bytes, %d pending, %d wanted", n.name, acc.name, acc.outbox.bytes,
-					acc.outbox.unsentChanges, acc.wantedCount)
+			sum += acc.outbox.totalBytes
+			if acc.outbox.totalBytes > n.core.cfg.OutboxBytes+frame || acc.outbox.totalBytes < 0 ||
+				acc.outbox.unsentChanges < 0 || acc.requestedItemCount < 0 {
+				s.fail("%s: the outbox of %s has %d bytes, %d pending, %d wanted", n.name, acc.name, acc.outbox.totalBytes,
+					acc.outbox.unsentChanges, acc.requestedItemCount)
 			}
 		}
 		if maxBytes := n.core.cfg.TotalBytes + len(n.core.accountList)*(n.core.cfg.ShareBytes+frame); sum > maxBytes {
@@ -151,18 +151,18 @@ func (s *simulation) checkLimits() {
 		if sum != n.core.outboxBytes {
 			s.fail("%s: its outboxes have %d bytes and it counts %d", n.name, sum, n.core.outboxBytes)
 		}
-		if l := &n.core.ledger; l.running > l.cfg.Running+len(n.core.accounts) || l.results > l.cfg.Results ||
+		if l := &n.core.ledger; l.runningCount > l.cfg.Running+len(n.core.accounts) || l.resultCount > l.cfg.Results ||
 			len(l.finished) > 5*l.cfg.Results || l.outputBytes < 0 {
-			s.fail("%s: %d operations run, %d results, %d bytes", n.name, l.running, len(l.finished), l.outputBytes)
+			s.fail("%s: %d operations run, %d results, %d bytes", n.name, l.runningCount, len(l.finished), l.outputBytes)
 		}
 	}
 	for _, b := range s.bridges {
 		for _, c := range b.sessions {
 			core := c.core
-			if core.creditUsed < 0 || core.creditOwed < 0 || core.creditOwed > core.creditUsed ||
+			if core.creditUsed < 0 || core.creditToReturn < 0 || core.creditToReturn > core.creditUsed ||
 				core.creditUsed > core.cfg.Window+frame ||
 				core.activeResyncs < 0 || core.activeResyncs > core.cfg.Resyncs {
-				s.fail("%s: %d bytes held, %d owed, %d resyncs", c.id, core.creditUsed, core.creditOwed,
+				s.fail("%s: %d bytes held, %d owed, %d resyncs", c.id, core.creditUsed, core.creditToReturn,
 					core.activeResyncs)
 			}
 		}

@@ -120,7 +120,7 @@ func TestBridge_LearnsSyncStateAfterRestart(t *testing.T) {
 		switch {
 		case node != b.name:
 		case note.What == NoteRemembered:
-			inSync[groupOf(note.Group)] = note.Agreed
+			inSync[groupKeyOf(note.Group)] = note.Agreed
 		case note.What == NoteAgreed || note.What == NoteDiffers:
 			t.Errorf("%v was compared again", note.Group)
 		}
@@ -139,7 +139,7 @@ func TestBridge_LearnsSyncStateAfterRestart(t *testing.T) {
 	core, epoch := b.sessions[0].core, b.sessions[0].core.accounts["prod"].epoch
 	clear(inSync)
 	for _, report := range []*linkv1.Compared{{Account: "prod", Epoch: epoch - 1, Open: []*linkv1.Group{{Type: "new"}}},
-		{Account: "stage", Epoch: epoch}, {Account: "prod", Epoch: epoch, Open: []*linkv1.Group{podGroup.message()}}} {
+		{Account: "stage", Epoch: epoch}, {Account: "prod", Epoch: epoch, Open: []*linkv1.Group{podGroup.toProto()}}} {
 		core.ReceivedSession(w.now, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: report}})
 	}
 	b.sessions[0].runActions()
@@ -170,8 +170,8 @@ func TestAgent_FreesWantedItemsAfterResync(t *testing.T) {
 	}
 	acc := n.core.accounts["prod"]
 	for _, g := range acc.groupList {
-		if g.wanted != nil || cap(g.wantedQueue.items) > 0 || cap(g.fetchQueue.items) > 0 {
-			t.Errorf("group %v keeps room for %d wanted items", g.key, cap(g.wantedQueue.items))
+		if g.requestedItems != nil || cap(g.requestQueue.items) > 0 || cap(g.fetchQueue.items) > 0 {
+			t.Errorf("group %v keeps room for %d wanted items", g.key, cap(g.requestQueue.items))
 		}
 	}
 }
@@ -181,11 +181,12 @@ func TestOutbox_FreesLargeIndex(t *testing.T) {
 		items int
 		kept  bool
 	}{{maxRetainedIndexItems, true}, {maxRetainedIndexItems + 1, false}} {
-		box, pods := outbox{maxSetBytes: maxChangeSetBytes}, &group{key: podGroup}
+		box, pods := outbox{maxSetBytes: maxChangeSetBytes}, &groupSyncState{key: podGroup}
 		for i := range c.items {
-			box.put([]*linkv1.Change{putRow(podType, fmt.Sprint("a", i), nil)}, startTime, func(itemKey) *group {
-				return pods
-			})
+			box.put([]*linkv1.Change{putRow(podType, fmt.Sprint("a", i), nil)}, startTime,
+				func(itemKey) *groupSyncState {
+					return pods
+				})
 		}
 		for box.unsentChanges > 0 {
 			box.takeBatch(1000, 10)
