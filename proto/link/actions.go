@@ -6,16 +6,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Action is work that a state machine asks its shell to perform. The structs in this file implement it.
+// Action is work that a state machine requests from the host program, the code that owns the state machine and performs
+// its I/O. The structs in this file implement Action.
 type Action interface{ action() }
 
-// Actions of an Agent.
+// The following actions are emitted by an Agent.
 
-// OpenStreams asks the shell to open the session's inventory and operations streams, with Secret as their
+// OpenStreams asks the host program to open the session's inventory and operations streams, with Secret as their
 // "fairlead-session" header.
 type OpenStreams struct{ Secret string }
 
-// StartOperation asks the shell to run an operation and to respond with Agent.Output and Agent.Finish.
+// StartOperation asks the host program to run an operation and to respond with Agent.Output and Agent.Finish.
 type StartOperation struct {
 	ID        string
 	Account   string
@@ -25,52 +26,53 @@ type StartOperation struct {
 	Timeout time.Duration
 }
 
-// CancelOperation asks the shell to stop a running operation. The shell must still call Agent.Finish.
+// CancelOperation asks the host program to stop a running operation. The host program must still call Agent.Finish.
 type CancelOperation struct {
 	ID     string
 	Reason string
 }
 
-// Fetch asks the shell to read objects from the API server, to Put their rendered rows even if they are unchanged
-// (cats.Inventory.Render), and then to call Agent.FetchDone. Each account has at most one Fetch in progress.
+// Fetch asks the host program to read objects from the API server. The host program must render their rows
+// (cats.Inventory.Render) and pass them to Agent.Put, even if they are unchanged. It must then call Agent.FetchDone.
+// Each account has at most one Fetch in progress.
 type Fetch struct {
 	Account string
 	// Type is the type of the row group. Keys are Entry keys (scope "/" name).
 	Type string
 	Keys []string
-	// Left is the number of keys in the same group that later Fetch actions will request. If it is large, one list is
-	// cheaper than individual reads.
+	// Left is the number of keys in the same row group that later Fetch actions will request. If Left is large, listing
+	// the whole kind is cheaper than reading each object.
 	Left int
 }
 
-// CatchUp asks the shell to ensure that the records of a type are at least as recent as Since, and then to call
-// Agent.CaughtUp. Without it, a lagging watch would cause newer rows from another process to be swept.
+// CatchUp asks the host program to bring the records of a type up to date as of Since, and then to call Agent.CaughtUp.
+// This prevents an agent with a lagging watch from deleting newer rows that another process wrote.
 type CatchUp struct {
 	Account string
 	Type    string
 	Since   time.Time
 }
 
-// Configure passes an account's settings from the bridge configuration to the shell. Settings is never nil. The action
-// is emitted each time the account is accepted, usually unchanged.
+// Configure passes an account's settings from the bridge configuration to the host program. Settings is never nil. The
+// action is emitted each time the account is accepted, usually unchanged.
 type Configure struct {
 	Account  string
 	Settings *linkv1.AccountSettings
 }
 
-// CacheBy passes an account's cache policy from the bridge configuration to the shell. The action is emitted each time
-// the account is accepted, usually unchanged.
+// CacheBy passes an account's cache policy from the bridge configuration to the host program. The action is emitted
+// each time the account is accepted, usually unchanged.
 type CacheBy struct {
 	Account string
 	// Policy is never nil.
 	Policy *linkv1.CachePolicy
 }
 
-// TakeAccount passes on a dynamic account that the bridge assigned to the agent. The shell either serves and declares
-// the account, or rejects it with Agent.Refuse.
+// TakeAccount delivers a dynamic account that the bridge assigned to the agent. The host program either serves and
+// declares the account, or rejects it with Agent.RejectAssignment.
 type TakeAccount struct{ Assign *linkv1.Assign }
 
-// DropAccount asks the shell to stop serving a dynamic account. The account remains in Clouddriver.
+// DropAccount asks the host program to stop serving a dynamic account. The account remains in Clouddriver.
 type DropAccount struct{ Account string }
 
 // Committed reports the latency of change sets, from the time they were read (Agent.PutRead) until the bridge
@@ -80,49 +82,50 @@ type Committed struct {
 	Waits   []time.Duration
 }
 
-// Disconnect asks the shell to send the remaining frames from NextSession, close the connection, and call Agent.Lost if
-// it has not already done so.
+// Disconnect asks the host program to send the remaining frames from NextSession, close the connection, and call
+// Agent.Lost if it has not already done so.
 type Disconnect struct {
 	Code   linkv1.Close_Code
 	Reason string
-	// RetryAfter is the minimum delay before reconnecting. If it is zero, the shell uses its own backoff.
+	// RetryAfter is the minimum delay before reconnecting. If it is zero, the host program uses its own backoff.
 	RetryAfter time.Duration
 	// Addresses lists the bridges to try first, in order of preference.
 	Addresses []string
-	// Final is true if the error requires user action. The shell reports it and retries infrequently.
+	// Final is true if the error requires user action. The host program reports it and retries infrequently.
 	Final bool
 }
 
-// Actions of a Bridge.
+// The following actions are emitted by a Bridge.
 
-// Declare asks the shell to pass the agent's accounts to the registry and to respond with Bridge.DeclareDone. Accounts
-// is always the complete list.
+// Declare asks the host program to pass the agent's accounts to the registry and to respond with Bridge.DeclareDone.
+// Accounts is always the complete list.
 type Declare struct {
 	Agent    *linkv1.Agent
 	Accounts []*linkv1.Account
-	// Removed lists the accounts to remove from Clouddriver. Each needs a verdict too, because the agent repeats a
-	// removal until it receives one.
+	// Removed lists the accounts to remove from Clouddriver. Each of them also needs a linkv1.AccountVerdict, because
+	// the agent repeats a removal until the bridge confirms it.
 	Removed []string
 }
 
 // Unassigned reports why the agent rejected a dynamic account that was assigned to it.
 type Unassigned struct{ Assigned *linkv1.Assigned }
 
-// StoreFacts asks the shell to store the cluster information that the agent reported for an accepted account.
+// StoreFacts asks the host program to store the cluster information that the agent reported for an accepted account.
 type StoreFacts struct{ Facts *linkv1.Facts }
 
-// Attach asks the shell to attach an account to this session and to respond with Bridge.AttachDone.
+// Attach asks the host program to attach an account to this session and to respond with Bridge.AttachDone.
 //
-// The shell sets the fence to Instance and a new epoch. The epoch must exceed both the stored epoch and ResumeEpoch,
-// because a restored database may be behind and no process may see an epoch twice. The attach continues the previous
-// one if the fence held exactly Instance and ResumeEpoch.
+// The host program sets the fence to Instance and a new epoch. The new epoch must exceed both the stored epoch and
+// ResumeEpoch, because a restored database may hold an old epoch and a process must never receive the same epoch twice.
+// If the fence held exactly Instance and ResumeEpoch, no other process has written since, and the result has Continues
+// set.
 type Attach struct {
 	Account     string
 	Instance    string
 	ResumeEpoch uint64
 }
 
-// Write asks the shell to commit changes in one transaction and to respond with Bridge.WriteDone.
+// Write asks the host program to commit changes in one transaction and to respond with Bridge.WriteDone.
 //
 // The write is valid only while the account's fence equals both Instance and Epoch, because after a restore another
 // process may have the same epoch. An account's writes are emitted in Seq order and must be applied in that order.
@@ -135,8 +138,8 @@ type Write struct {
 	Bytes    int
 }
 
-// ReadDigest asks the shell to read a group's digest from the tables and to respond with Bridge.DigestDone. First is
-// true if the group has not been in sync since the attach.
+// ReadDigest asks the host program to read a row group's digest from the database and to respond with
+// Bridge.DigestDone. First is true if the group has not been in sync since the attach.
 type ReadDigest struct {
 	Account string
 	Epoch   uint64
@@ -145,7 +148,7 @@ type ReadDigest struct {
 	First   bool
 }
 
-// ReadEntries asks the shell to read all entries of a group and to respond with Bridge.EntriesDone.
+// ReadEntries asks the host program to read all entries of a row group and to respond with Bridge.EntriesDone.
 type ReadEntries struct {
 	Account string
 	Epoch   uint64
@@ -153,15 +156,16 @@ type ReadEntries struct {
 	Group   *linkv1.Group
 }
 
-// ReadGroups asks the shell to list the groups in which the account has rows and to respond with Bridge.GroupsDone. The
-// agent compares these groups, which deletes the rows of kinds that it no longer watches.
+// ReadGroups asks the host program to list the row groups in which the account has rows, and to respond with
+// Bridge.GroupsDone. The agent compares every listed group, so rows of kinds that it no longer watches are found and
+// deleted.
 type ReadGroups struct {
 	Account string
 	Epoch   uint64
 }
 
-// Sweep asks the shell to delete rows that are missing from a complete snapshot and to respond with Bridge.SweepDone.
-// It is fenced like a Write.
+// Sweep asks the host program to delete rows that are missing from a complete snapshot, and to respond with
+// Bridge.SweepDone. Like a Write, it is valid only while the account's fence equals Instance and Epoch.
 type Sweep struct {
 	Account  string
 	Instance string
@@ -171,15 +175,15 @@ type Sweep struct {
 	Keys     []string
 }
 
-// Hangup asks the shell to send the remaining frames from NextSession and then close the session's streams.
+// Hangup asks the host program to send the remaining frames from NextSession and then close the session's streams.
 type Hangup struct {
 	Code   linkv1.Close_Code
 	Reason string
 }
 
-// Actions of both state machines.
+// The following action is emitted by both Agent and Bridge.
 
-// Note notifies the shell of an event, for routing, logs and metrics. It needs no response.
+// Note is an event that the host program uses for routing, logs and metrics. It needs no response.
 type Note struct {
 	What    NoteKind
 	Account string
@@ -187,7 +191,7 @@ type Note struct {
 	Group   *linkv1.Group
 	Key     string
 	Reason  string
-	// Agreed is set only for NoteRemembered.
+	// Agreed is true if the row group was in sync. It is set only for NoteRemembered.
 	Agreed bool
 }
 
@@ -201,7 +205,8 @@ const (
 	NoteRefused
 	// NoteWithdrawn means that the agent no longer serves the account in this session. Only Bridge emits it.
 	NoteWithdrawn
-	// NoteAttached means that caching starts at Epoch, and every group is compared.
+	// NoteAttached means that the session starts caching the account at Epoch. Every row group is then compared with
+	// the database.
 	NoteAttached
 	// NoteContinued means that caching resumes at Epoch, and only unacknowledged changes are resent.
 	NoteContinued
@@ -211,22 +216,22 @@ const (
 	NoteStandby
 	// NoteRejected means that an item cannot be stored.
 	NoteRejected
-	// NoteAgreed means that a group is in sync.
+	// NoteAgreed means that a row group is in sync.
 	NoteAgreed
-	// NoteDiffers means that a group is out of sync and will be compared item by item.
+	// NoteDiffers means that a row group is out of sync and will be compared item by item.
 	NoteDiffers
-	// NoteGaveUp means that a group is still out of sync after repeated resyncs. It is retried later.
+	// NoteGaveUp means that a row group is still out of sync after repeated resyncs. It is retried later.
 	NoteGaveUp
 	// NoteSwept means that rows were deleted at the end of a snapshot. Key holds the row count. Only Bridge emits it.
 	NoteSwept
 	// NoteDiscarded means that a frame was ignored because its epoch is stale or its account is not attached. Only
 	// Bridge emits it.
 	NoteDiscarded
-	// NoteChecked means that a comparison requested by Bridge.Recheck has finished. Reason is "agreed" or "gave up".
-	// Only Bridge emits it.
+	// NoteChecked means that a comparison requested by Bridge.Recheck has finished. Reason is "agreed" if the row group
+	// is in sync, and "gave up" otherwise. Only Bridge emits it.
 	NoteChecked
-	// NoteRemembered reports whether a group was in sync when the agent last compared it, in an earlier session. Only
-	// Bridge emits it.
+	// NoteRemembered reports whether a row group was in sync when the agent last compared it, in an earlier session.
+	// Only Bridge emits it.
 	NoteRemembered
 	// NoteDraining means that the session no longer accepts new operations.
 	NoteDraining

@@ -12,9 +12,9 @@ import (
 // Records is an agent's index of one account: the keys, hashes and links of all objects, but not their bodies. It must
 // be guarded by the same lock as the Agent. cats.Inventory implements it.
 type Records interface {
-	// Groups lists the groups that have items.
+	// Groups lists the row groups that have items.
 	Groups() []*linkv1.Group
-	// Digest returns the group's item count and the XOR of its hashes, as in linkv1.Digest.
+	// Digest returns the row group's item count and the XOR of its hashes, as in linkv1.Digest.
 	Digest(group *linkv1.Group) (count, xor uint64)
 	// Page returns at most limit entries whose keys sort after the given key, in byte order.
 	Page(group *linkv1.Group, after string, limit int) []*linkv1.Entry
@@ -33,40 +33,41 @@ type Served struct {
 type AgentConfig struct {
 	// Agent identifies this process. Its Instance must be a new random value on each start.
 	Agent *linkv1.Agent
-	// Format is the newest cats.Format that the records can render, and OldestFormat (Format) is the oldest.
+	// Format is the newest cats.Format that the records can render. OldestFormat is the oldest, and defaults to Format.
 	Format, OldestFormat uint32
 	// Capability and MinimumCapability default to Current and Oldest.
 	Capability, MinimumCapability Capability
 	// Rand adds jitter to periodic checks. It need not be cryptographically secure.
 	Rand *rand.Rand
 
-	// OutboxBytes (8 MiB) and OutboxChanges (50,000) limit the unsent and unacknowledged changes of one account, and
-	// TotalBytes (4 MiB) those of all accounts. Each account may always use ShareBytes (128 KiB), so that a stalled
-	// account does not block the others.
+	// OutboxBytes (8 MiB) and OutboxChanges (50,000) limit the unsent and unacknowledged changes of one account.
+	// TotalBytes (4 MiB) limits the outboxes of all accounts together. Each account may use ShareBytes (128 KiB) even
+	// beyond that total, so that a stalled account does not block the others.
 	OutboxBytes, OutboxChanges, TotalBytes, ShareBytes int
 	// BatchBytes (256 KiB) and BatchChanges (1,000) limit the size of a batch. They never split a change set.
 	BatchBytes, BatchChanges int
 	// PageEntries (1,000) is the page size of a snapshot. FetchKeys (200) is the maximum number of keys in a Fetch.
 	PageEntries, FetchKeys int
-	// CheckInterval (5 min, ±50%) is how often an in-sync group is compared again, unless the bridge sets another
-	// interval. CheckIntervals holds shorter intervals by type, for bridges that do not monitor those types themselves.
-	// The default is 10 s for "applications", whose rows Clouddriver's eviction deletes across accounts.
+	// CheckInterval (5 min, ±50%) is how often an in-sync row group is compared again, unless the bridge sets another
+	// interval. CheckIntervals holds shorter intervals for individual types. They apply only if the bridge does not
+	// monitor the type itself. The default is 10 s for "applications", because Clouddriver's cache eviction deletes
+	// those rows across accounts.
 	CheckInterval  time.Duration
 	CheckIntervals map[string]time.Duration
-	// Logical lists the types ("applications", "clusters") whose rows are derived from objects of all kinds. They are
-	// complete only when every kind is. If no further kind completes within LogicalWait (1 min), their partial contents
-	// are sent, so that one kind that cannot be listed does not block them.
+	// Logical lists the types whose rows are derived from objects of all kinds ("applications", "clusters"). A logical
+	// type is complete only after every kind has been listed. If no further kind finishes listing within LogicalWait (1
+	// min), the agent sends the logical rows that it has so far, so that one failing kind does not block them.
 	Logical     []string
 	LogicalWait time.Duration
-	// Native reports whether objects of a kind create applications and clusters (cats.Type.Native; by default all kinds
-	// do). Links from a native kind to logical types are complete as soon as that kind is. Links from other kinds are
-	// complete only when every kind is.
+	// Native reports whether objects of a kind create application and cluster rows (see cats.Type.Native). By default
+	// all kinds do. Links from such a kind to logical types are complete once that kind has been listed. Links from
+	// other kinds are complete only after every kind has been listed.
 	Native func(typ string) bool
-	// SurveyWait (5 s) is how long an account's initial list waits for the bridge to report which groups have rows in
-	// the tables.
+	// SurveyWait (5 s) is how long the agent delays an account's initial list while it waits for linkv1.Survey. That
+	// frame lists the row groups that already have rows in the database.
 	SurveyWait time.Duration
-	// CatchesUp is true if the shell handles CatchUp. Otherwise the records count as current as soon as a type is live,
-	// so a lagging watch can cause newer rows to be swept.
+	// CatchesUp is true if the host program handles the CatchUp action. If it is false, the records count as up to date
+	// as soon as Agent.Live is called, so a lagging watch can cause newer rows to be deleted.
 	CatchesUp bool
 	// WelcomeWait (10 s) is the timeout for the bridge's response to Hello.
 	WelcomeWait time.Duration
@@ -77,12 +78,12 @@ type AgentConfig struct {
 	Ledger LedgerConfig
 }
 
-// maxChangeSetBytes limits the size of a change set, not counting its largest item. Larger sets from one event or from
-// the end of a list are split, and sets that share items are not merged beyond it. Together with BatchBytes, it keeps
-// frames below 1 MiB unless a single body is that large.
+// maxChangeSetBytes limits the size of a change set, not counting its largest item. A larger set is split, whether it
+// comes from one event or from the end of a list. Sets that share items are merged only up to this size. Together with
+// BatchBytes, the limit keeps frames below 1 MiB unless a single body is that large.
 const maxChangeSetBytes = 512 << 10
 
-// maxResyncBackoff is the longest delay before retrying a group that the bridge gave up on.
+// maxResyncBackoff is the longest delay before a row group is compared again after repeated resyncs failed.
 const maxResyncBackoff = time.Hour
 
 func (c *AgentConfig) validateAndDefault() error {
@@ -135,8 +136,8 @@ type Agent struct {
 
 	accounts    map[string]*agentAccount
 	accountList []*agentAccount
-	// previousEpochs holds the last epoch of each account that left the agent. If the account returns, this process
-	// must not reuse an epoch.
+	// removedAccountEpochs holds the last epoch of each account that the agent no longer serves, so that the epoch is
+	// not reused if the account is added again.
 	removedAccountEpochs map[string]uint64
 	// pendingRemovals lists removed accounts. They are sent to each bridge until one confirms the removal.
 	pendingRemovals []string
@@ -168,7 +169,8 @@ func (a *Agent) NextAction() Action {
 
 func (a *Agent) emit(action Action) { a.actions.push(action) }
 
-// advanceClock records the current time. It ignores an earlier time, because inputs may race for the shell's lock.
+// advanceClock records the current time. It never moves the clock backward: callers read the time before they acquire
+// the host program's lock, so times can arrive out of order.
 func (a *Agent) advanceClock(now time.Time) {
 	if now.After(a.now) {
 		a.now = now
@@ -226,7 +228,7 @@ func (a *Agent) SetAccounts(now time.Time, served []Served, removed []string) {
 	}
 }
 
-// markRecordsReplaced notes that an account's records are no longer the ones that the bridge compared.
+// markRecordsReplaced records that an account has new Records, which invalidates the comparisons made in this session.
 func (a *Agent) markRecordsReplaced(name string) {
 	if a.session == nil {
 		return
@@ -241,7 +243,7 @@ func removeName(names []string, name string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return n == name })
 }
 
-// SetFacts replaces the facts of an account. They are sent again in each session.
+// SetFacts replaces an account's cluster information (linkv1.Facts). The information is sent again in each session.
 func (a *Agent) SetFacts(facts *linkv1.Facts) {
 	if acc := a.accounts[facts.GetAccount()]; acc != nil {
 		acc.clusterInfo, acc.clusterInfoPending = facts, true
@@ -252,9 +254,8 @@ func (a *Agent) SetFacts(facts *linkv1.Facts) {
 }
 
 // HasOutboxSpace reports whether the account's outbox has space for another change set. Call it before changing the
-// records.
-// While it returns false, the shell must stop reading the watch. The result can change after an acknowledgment, an
-// attach or a detach.
+// records. While it returns false, the host program must stop reading the watch. The result can change after an
+// acknowledgment, an attach or a detach.
 func (a *Agent) HasOutboxSpace(account string) bool {
 	acc := a.accounts[account]
 	if acc == nil {
@@ -271,9 +272,9 @@ func (a *Agent) HasOutboxSpace(account string) bool {
 //
 // A newer state of an item replaces an unsent state in place, and sets that share items are merged.
 //
-// Put drops changes that a later comparison will find anyway: all changes while no attach can continue (before the
-// first attach, or on standby), and changes from a type's initial list unless their group is empty in the tables.
-// Objects that differ are then requested with Fetch.
+// Put drops changes that a later comparison will find anyway. It drops all changes before the first attach and while
+// the account is on standby. It also drops the changes from a type's initial list, unless the database has no rows in
+// their row group. Objects that differ are later requested with Fetch.
 func (a *Agent) Put(account string, changes []*linkv1.Change) (hasSpace bool) {
 	return a.PutRead(account, changes, time.Time{})
 }
@@ -289,15 +290,15 @@ func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Ti
 }
 
 // Watches sets the account's complete list of types, including the logical types ("applications", "clusters"). Call it
-// after discovery. Rows of other types are deleted from the tables.
+// after discovery. Rows of other types are deleted from the database.
 func (a *Agent) Watches(account string, types []string) {
 	if acc := a.accounts[account]; acc != nil {
 		acc.setWatchedTypes(a, types)
 	}
 }
 
-// Live marks a type as live: its records are a complete snapshot and its watch is running. A group of links is live
-// when both of its types are. The shell must mark the logical types live once all kinds are.
+// Live marks a type as synced: its records are a complete snapshot and its watch is running. A group of links is synced
+// when the types at both ends are. The host program must call Live for the logical types once all kinds are synced.
 func (a *Agent) Live(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {
@@ -305,15 +306,15 @@ func (a *Agent) Live(now time.Time, account, typ string) {
 	}
 }
 
-// NotLive records that the type's watch broke. Its groups are not compared until the type is live again.
+// NotLive records that the type's watch failed. The type's row groups are not compared until Live is called again.
 func (a *Agent) NotLive(account, typ string) {
 	if acc := a.accounts[account]; acc != nil {
 		acc.markTypeUnsynced(a, typ)
 	}
 }
 
-// Dropped records that the type is no longer watched, so its rows are deleted. The shell must first Put the changes
-// from cats.Inventory.Drop.
+// Dropped records that the type is no longer watched, so its rows are deleted. The host program must first Put the
+// changes from cats.Inventory.Drop.
 func (a *Agent) Dropped(now time.Time, account, typ string) {
 	a.advanceClock(now)
 	if acc := a.accounts[account]; acc != nil {

@@ -28,13 +28,14 @@ const (
 	phaseAttaching
 )
 
-// maxGroups limits the groups of one account: one for each kind, and one for each pair of kinds that has links.
+// maxGroups limits the number of row groups in one account. An account has one group for each kind, and one for each
+// pair of kinds that has links.
 const maxGroups = 4096
 
 // agentAccount is the agent's side of one account.
 type agentAccount struct {
 	name string
-	// logicalTypes is the set of AgentConfig.Logical. isNative is AgentConfig.Native.
+	// logicalTypes is AgentConfig.Logical as a set. createsLogicalRows is AgentConfig.Native.
 	logicalTypes       map[string]bool
 	createsLogicalRows func(typ string) bool
 	declaration        *linkv1.Account
@@ -43,33 +44,35 @@ type agentAccount struct {
 	excludedReason     string
 	clusterInfo        *linkv1.Facts
 	clusterInfoPending bool
-	// comparedDue is true if the results of earlier comparisons must be sent to the bridge. emptyGroups lists the
-	// groups that are in sync without a comparison and have not been reported yet.
+	// syncStatusPending is true if the results of earlier comparisons must be sent to the bridge. unreportedEmptyGroups
+	// lists the row groups that are in sync because they are empty on both sides, until the bridge is notified.
 	syncStatusPending     bool
 	unreportedEmptyGroups []*linkv1.Group
 
 	phase attachPhase
 	// epoch is the last epoch that this process received. canResume is true if the outbox holds every unacknowledged
-	// change since then, so that the next attach may continue.
+	// change since that epoch began. The next attach can then skip the full comparison.
 	epoch     uint64
 	canResume bool
 	// sessionEpoch is the highest epoch received in this session. Frames with an older epoch are ignored.
 	sessionEpoch uint64
 	lastSentSeq  uint64
 	outbox       outbox
-	// freshAttachAt is the time of the last attach that did not continue. Another process may have written rows until
-	// then.
+	// lastFullAttachAt is the time of the last attach that required a full comparison. Another process may have written
+	// rows until that time.
 	lastFullAttachAt time.Time
 
-	// surveyReceived is true once the bridge has listed all groups that have rows in the tables.
+	// storedGroupsKnown is true once the bridge has listed the row groups that have rows in the database
+	// (linkv1.Survey).
 	storedGroupsKnown bool
-	// pendingPolicy is held back until the survey arrives or surveyDeadline passes, because objects listed before the
-	// survey cannot be sent immediately. policyEmitted is true once the account's first policy has been emitted.
+	// pendingPolicy is a cache policy that has not been emitted yet. It is delayed until storedGroupsKnown is true or
+	// storedGroupsDeadline passes, because objects that are listed earlier cannot be sent immediately. policyEmitted is
+	// true once the account's first policy has been emitted.
 	pendingPolicy        *linkv1.CachePolicy
 	storedGroupsDeadline time.Time
 	policyEmitted        bool
-	// sendPartialLogical is true if logical types are sent even though they are incomplete. It is set at
-	// logicalDeadline.
+	// sendIncompleteLogicalTypes is true if application and cluster rows are sent even though some kinds have not been
+	// listed. It is set when logicalTypesDeadline passes.
 	sendIncompleteLogicalTypes bool
 	logicalTypesDeadline       time.Time
 
@@ -79,9 +82,9 @@ type agentAccount struct {
 
 	groups    map[groupKey]*groupSyncState
 	groupList []*groupSyncState
-	// resyncQueue holds the groups that wait to be compared item by item, and pagingGroup is the group whose pages are
-	// being sent. wantedCount is the number of items that the bridge requested. wantedAllocated is true if the groups'
-	// wanted maps and queues have been used since they were last freed.
+	// resyncQueue holds the row groups that wait to be compared item by item. pagingGroup is the group whose pages are
+	// being sent. requestedItemCount is the number of unsent items that the bridge requested. requestQueuesAllocated is
+	// true if any group has allocated memory for requested items since freeRequestQueues last ran.
 	resyncQueue            []*groupSyncState
 	pagingGroup            *groupSyncState
 	lastFrameWasPage       bool
@@ -108,7 +111,7 @@ func newAgentAccount(records Records, cfg *AgentConfig) *agentAccount {
 	}
 }
 
-// remove clears the account's outbox and saves its epoch when the agent stops serving the account.
+// stopServing clears the account's outbox and saves its epoch when the agent stops serving the account.
 func (acc *agentAccount) stopServing(a *Agent) {
 	acc.clearOutbox(a)
 	if _, known := a.removedAccountEpochs[acc.name]; acc.epoch > 0 &&
@@ -117,8 +120,8 @@ func (acc *agentAccount) stopServing(a *Agent) {
 	}
 }
 
-// maxPreviousEpochs limits how many departed accounts an agent remembers and lists in each Hello. A bridge ignores any
-// beyond that number.
+// maxRemovedAccountEpochs limits the size of Agent.removedAccountEpochs, which is sent in each Hello. A bridge ignores
+// entries beyond this number.
 const maxRemovedAccountEpochs = 10_000
 
 // clearOutbox empties the account's outbox and subtracts its size from the agent's total.
@@ -127,7 +130,7 @@ func (acc *agentAccount) clearOutbox(a *Agent) {
 	acc.outbox.reset()
 }
 
-// ensureGroup returns the group for key, creating it if necessary.
+// ensureGroup returns the row group for key, creating it if necessary.
 func (acc *agentAccount) ensureGroup(key groupKey) *groupSyncState {
 	g := acc.groups[key]
 	if g == nil {
@@ -138,8 +141,8 @@ func (acc *agentAccount) ensureGroup(key groupKey) *groupSyncState {
 	return g
 }
 
-// isLive reports whether the records of a group are a complete snapshot. A type that is not watched has a complete,
-// empty snapshot.
+// isGroupComplete reports whether the records of a row group are a complete snapshot. A type that is not watched has a
+// complete, empty snapshot.
 func (acc *agentAccount) isGroupComplete(g *groupSyncState) bool {
 	if g.key.relType == "" {
 		return acc.isTypeComplete(g.key.typ)
@@ -148,8 +151,8 @@ func (acc *agentAccount) isGroupComplete(g *groupSyncState) bool {
 		(acc.linksDependOnlyOnKind(g.key.relType, g.key.typ) || acc.isTypeComplete(g.key.relType))
 }
 
-// linksDependOnlyOn reports whether the links between a logical type and a kind depend only on objects of that kind.
-// That is false for custom kinds, whose links need an application that objects of other kinds create.
+// linksDependOnlyOnKind reports whether the links between a logical type and a kind depend only on objects of that
+// kind. That is false for custom kinds, whose links need an application that objects of other kinds create.
 func (acc *agentAccount) linksDependOnlyOnKind(logical, kind string) bool {
 	return acc.logicalTypes[logical] && !acc.logicalTypes[kind] && acc.createsLogicalRows(kind)
 }
@@ -158,9 +161,9 @@ func (acc *agentAccount) isTypeComplete(typ string) bool {
 	return acc.syncedTypes[typ] || acc.droppedTypes[typ] || acc.watchedTypes != nil && !acc.watchedTypes[typ]
 }
 
-// put adds a change set to the outbox. It omits changes that a comparison will find anyway: all changes while no attach
-// can continue, and changes to groups that have rows in the tables and are still in their initial list. A restart with
-// no changes therefore sends only digests, and groups that are empty in the tables are listed only once.
+// enqueueChanges adds a change set to the outbox. It omits changes that a comparison will find anyway, as described at
+// Agent.Put. As a result, a restart with no changes sends only digests, and a kind with no rows in the database is
+// listed only once.
 func (acc *agentAccount) enqueueChanges(a *Agent, changes []*linkv1.Change, readAt time.Time) {
 	filtered := changes
 	for i, c := range changes {
@@ -182,7 +185,7 @@ func (acc *agentAccount) enqueueChanges(a *Agent, changes []*linkv1.Change, read
 	a.scheduleSend(acc)
 }
 
-// prepareChange clears the wanted and rejected state of a changed item, and reports whether the change must be sent.
+// prepareChange clears the requested and rejected state of a changed item, and reports whether the change must be sent.
 func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 	g := acc.ensureGroup(key.group())
 	g.clearItemState(acc, key)
@@ -194,15 +197,15 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 			return acc.storedGroupsKnown && !g.mayHaveStoredRows || acc.sendIncompleteLogicalTypes &&
 				acc.dependsOnAllKinds(g)
 		}
-		// The group appeared after its types became complete, so all of its items pass through the outbox. It is first
-		// compared at its next periodic check.
+		// The row group was created after its types were listed, so every one of its items passes through the outbox.
+		// Treat it as in sync until its first periodic check.
 		g.becomeInSync(a)
 	}
 	return true
 }
 
-// isLogical reports whether a group is complete only when every kind is. This applies to rows of logical types, and to
-// links that depend on more than one kind.
+// dependsOnAllKinds reports whether a row group is complete only after every kind has been listed. That is true for
+// rows of logical types, and for their links that depend on more than one kind.
 func (acc *agentAccount) dependsOnAllKinds(g *groupSyncState) bool {
 	if g.key.relType == "" {
 		return acc.logicalTypes[g.key.typ]
@@ -211,9 +214,9 @@ func (acc *agentAccount) dependsOnAllKinds(g *groupSyncState) bool {
 		!acc.linksDependOnlyOnKind(g.key.typ, g.key.relType) && !acc.linksDependOnlyOnKind(g.key.relType, g.key.typ)
 }
 
-// checkLogicalDeadline starts sending incomplete logical types once no further kind has completed for LogicalWait.
-// Sending them sooner would resend rows that the tables mostly have, which would cost a restart more than all of its
-// digests.
+// checkLogicalTypesDeadline starts sending incomplete logical types if no kind has finished listing for LogicalWait.
+// The delay matters after a restart: the database already has most of these rows, and resending them would cost more
+// than sending all digests.
 func (acc *agentAccount) checkLogicalTypesDeadline(a *Agent) {
 	if acc.phase == phaseAttached && !a.now.Before(acc.logicalTypesDeadline) {
 		acc.sendIncompleteLogicalTypes = true
@@ -221,8 +224,8 @@ func (acc *agentAccount) checkLogicalTypesDeadline(a *Agent) {
 	}
 }
 
-// resendPartialLogical sends the records of incomplete logical types whenever their periodic check would be due. Their
-// rows may have been deleted, and no comparison will detect that soon.
+// resendIncompleteLogicalTypes sends all records of incomplete logical types each time their periodic check is due. An
+// incomplete type cannot be compared, so resending is the only way to restore rows that were deleted from the database.
 func (acc *agentAccount) resendIncompleteLogicalTypes(a *Agent) {
 	for _, g := range acc.groupList {
 		if g.stage != stageUnknown && g.stage != stageDue || a.now.Before(g.nextCheckAt) || !acc.dependsOnAllKinds(g) ||
@@ -264,8 +267,8 @@ func (acc *agentAccount) markTypeSynced(a *Agent, typ string) {
 	acc.scheduleCompleteGroups(a)
 }
 
-// setNotLive stops the resyncs of a type that is being relisted, because an incomplete list would cause rows to be
-// swept.
+// markTypeUnsynced stops the resyncs of a type that is being relisted, because comparing an incomplete list would
+// delete valid rows.
 func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
 	if acc.syncedTypes[typ] {
 		acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait) // allow time for the relist
@@ -280,7 +283,7 @@ func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
 	}
 }
 
-// setDropped gives a type a complete, empty snapshot, so that the next comparison deletes its rows.
+// markTypeDropped treats a type as complete and empty, so that the next comparison deletes its rows.
 func (acc *agentAccount) markTypeDropped(a *Agent, typ string) {
 	delete(acc.syncedTypes, typ)
 	acc.droppedTypes[typ] = true
@@ -293,8 +296,8 @@ func (acc *agentAccount) markTypeDropped(a *Agent, typ string) {
 	acc.scheduleCompleteGroups(a)
 }
 
-// scheduleLiveGroups schedules a comparison of every group that has become complete, including groups that so far exist
-// only in the records.
+// scheduleCompleteGroups schedules a comparison of every row group that has become complete, including groups that so
+// far exist only in the records.
 func (acc *agentAccount) scheduleCompleteGroups(a *Agent) {
 	for _, g := range acc.records.Groups() {
 		if len(acc.groupList) < maxGroups {
@@ -313,7 +316,7 @@ func (acc *agentAccount) scheduleIfComplete(g *groupSyncState) {
 	}
 }
 
-// abortResync stops comparing a group. The comparison restarts once the group is live.
+// abortResync stops comparing a row group. The comparison restarts once the group's records are complete.
 func (acc *agentAccount) abortResync(g *groupSyncState) {
 	if acc.pagingGroup == g {
 		acc.pagingGroup = nil
@@ -337,7 +340,7 @@ func (acc *agentAccount) clearRequestedItems(g *groupSyncState) {
 // disconnect handles the loss of the session. Nothing may be sent until the next attach, and unacknowledged changes
 // stay in the outbox.
 func (acc *agentAccount) disconnect() {
-	// This also applies on standby, because the next bridge may attach the account to this agent.
+	// Leave standby too, because the next bridge may attach the account to this agent.
 	acc.becomeWaiting()
 	acc.sessionEpoch, acc.syncStatusPending, acc.unreportedEmptyGroups = 0, false, nil
 }
@@ -345,15 +348,16 @@ func (acc *agentAccount) disconnect() {
 // becomeWaiting moves the account to phaseWaiting, in which changes are buffered for the next attach.
 func (acc *agentAccount) becomeWaiting() { acc.phase = phaseWaiting }
 
-// becomeStandby empties the outbox, because the next attach compares everything.
+// becomeStandby moves the account to phaseStandby. It empties the outbox, because the next attach compares every row
+// group anyway.
 func (acc *agentAccount) becomeStandby(a *Agent) {
 	acc.clearOutbox(a)
 	acc.phase, acc.canResume = phaseStandby, false
 	acc.emitPendingPolicy(a)
 }
 
-// setCachePolicy applies the cache policy from the bridge. The account's first policy is delayed by up to SurveyWait,
-// so that the survey arrives before the initial list.
+// setCachePolicy applies the cache policy from the bridge. The account's first policy starts the initial list, so it is
+// delayed by up to SurveyWait until the bridge has listed the stored row groups.
 func (acc *agentAccount) setCachePolicy(a *Agent, policy *linkv1.CachePolicy) {
 	acc.pendingPolicy = policy
 	if acc.policyEmitted {
@@ -388,13 +392,13 @@ func (acc *agentAccount) handleAttached(a *Agent, f *linkv1.Attached) {
 	if continues {
 		kind = NoteContinued
 		acc.syncStatusPending, a.session.syncStatusPending = true, true
-		acc.emitPendingPolicy(a) // no survey follows a continued attach
+		acc.emitPendingPolicy(a) // the bridge sends no linkv1.Survey for a resumed attach
 	}
 	a.emit(Note{What: kind, Account: acc.name, Epoch: acc.epoch})
 }
 
 // becomeAttached requeues all unacknowledged changes under the new epoch. Comparisons resume if no other process
-// attached the account in the meantime. Otherwise every group is compared from scratch.
+// attached the account in the meantime. Otherwise every row group is compared from scratch.
 func (acc *agentAccount) becomeAttached(a *Agent, epoch uint64, continues bool) {
 	acc.phase, acc.canResume, acc.epoch, acc.lastSentSeq = phaseAttached, true, epoch, 0
 	before := acc.outbox.totalBytes
@@ -421,8 +425,8 @@ func (acc *agentAccount) becomeAttached(a *Agent, epoch uint64, continues bool) 
 	}
 }
 
-// buildCompared returns the results of comparisons that finished before this session or needed no digest. It omits
-// groups that were never compared.
+// buildSyncStatus returns the frame that reports which row groups are in sync. It covers groups that were compared
+// before this session, and empty groups that needed no digest. It omits groups that were never compared.
 func (acc *agentAccount) buildSyncStatus() *linkv1.Compared {
 	report := &linkv1.Compared{Account: acc.name, Epoch: acc.epoch, Agreed: acc.unreportedEmptyGroups}
 	acc.unreportedEmptyGroups = nil
@@ -441,8 +445,8 @@ func (acc *agentAccount) buildSyncStatus() *linkv1.Compared {
 	return report
 }
 
-// handleDetached stops caching the account. Epoch 0 means that another agent caches it. Any other epoch ends only that
-// attach, and the next attach may continue.
+// handleDetached stops caching the account. Epoch 0 means that another agent caches the account, so this agent goes on
+// standby. Any other epoch ends only the attach with that epoch, and the outbox is kept for the next attach.
 func (acc *agentAccount) handleDetached(a *Agent, f *linkv1.Detached) {
 	switch {
 	case f.GetEpoch() == 0:
@@ -454,7 +458,7 @@ func (acc *agentAccount) handleDetached(a *Agent, f *linkv1.Detached) {
 	}
 }
 
-// tick handles expired deadlines and schedules the groups whose periodic check is due.
+// tick handles expired deadlines and schedules the row groups whose periodic check is due.
 func (acc *agentAccount) tick(a *Agent) {
 	if !a.now.Before(acc.storedGroupsDeadline) {
 		acc.emitPendingPolicy(a)

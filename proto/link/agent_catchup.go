@@ -2,13 +2,13 @@ package link
 
 import "time"
 
-// This file prevents a lagging watch from sweeping rows that it has not seen yet. Rows that another process wrote
-// before an attach can be newer than the records. If the digests differ, pages are therefore held back until the shell
-// confirms that the type's records are as recent as the attach (CatchUp). Links and logical rows are derived from
-// object rows, so they are compared afterward.
+// This file prevents an agent with a lagging watch from deleting rows of objects that it has not seen yet. Rows that
+// another process wrote before an attach can be newer than the records. So if the digests differ, the agent sends no
+// pages until the host program confirms that the type's records are as recent as the attach (CatchUp). Links and
+// logical rows are derived from object rows, so they are compared afterward.
 
-// requestCatchUp asks the shell, at most once, to bring a type's records up to date. Derived groups need no request,
-// because they are compared only after their types have caught up.
+// requestCatchUp asks the host program, at most once, to bring a type's records up to date. Groups of links and logical
+// rows need no request, because they are compared only after the kinds that they are derived from have caught up.
 func (acc *agentAccount) requestCatchUp(a *Agent, g *groupSyncState) {
 	g.caughtUp = g.caughtUp || !a.cfg.CatchesUp || !acc.isObjectGroup(g)
 	if g.caughtUp || g.catchUpPending {
@@ -31,13 +31,13 @@ func (a *Agent) CaughtUp(now time.Time, account, typ string, since time.Time) {
 	}
 }
 
-// isObjectGroup reports whether a group holds the rows of a kind, as opposed to derived rows or links.
+// isObjectGroup reports whether a row group holds the rows of a kind, as opposed to derived rows or links.
 func (acc *agentAccount) isObjectGroup(g *groupSyncState) bool {
 	return g.key.relType == "" && !acc.logicalTypes[g.key.typ]
 }
 
-// dependenciesCaughtUp reports whether all groups that g is derived from have caught up: the rows at both ends of a
-// link group, and the rows of all native kinds for a logical group.
+// dependenciesCaughtUp reports whether all row groups that g is derived from have caught up. A group of links depends
+// on the rows at both ends. A logical group depends on every kind that creates application and cluster rows.
 func (acc *agentAccount) dependenciesCaughtUp(g *groupSyncState) bool {
 	if acc.isObjectGroup(g) {
 		return true
@@ -66,8 +66,8 @@ func (acc *agentAccount) isTypeCaughtUp(typ string) bool {
 	return rows.caughtUp
 }
 
-// popResyncGroup dequeues the first group that is ready to send pages, or that is no longer live and must be compared
-// again. It returns nil if there is none.
+// popResyncGroup dequeues the first row group that is ready to send pages, or whose records became incomplete and must
+// be compared again. It returns nil if there is none.
 func (acc *agentAccount) popResyncGroup() *groupSyncState {
 	for i, g := range acc.resyncQueue {
 		if g.caughtUp || !acc.isGroupComplete(g) {

@@ -13,10 +13,10 @@ import (
 // session that exceeds a limit. The agent therefore excludes the accounts that do not fit and serves the rest.
 
 const (
-	// minFrameLimit is the frame size that every bridge accepts. A 0.1.0 bridge accepts this much plus its maximum body
-	// size.
+	// minSupportedFrameBytes is the frame size that every bridge accepts. A 0.1.0 bridge accepts this much plus its
+	// maximum body size.
 	minSupportedFrameBytes = 4 << 20
-	// frameOverhead reserves space for a frame's other fields and for compression overhead.
+	// frameOverheadBytes reserves space for a frame's other fields and for compression overhead.
 	frameOverheadBytes = 64 << 10
 	// MaxDeclaredBytes limits the total DeclaredBytes of an agent's accounts.
 	MaxDeclaredBytes = MaxFrameBytes - frameOverheadBytes
@@ -94,15 +94,15 @@ func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 	}
 }
 
-// rejectExcluded reports to the bridge why a dynamic account is not declared.
+// rejectExcludedAccount reports to the bridge why a dynamic account is not declared.
 func (a *Agent) rejectExcludedAccount(acc *agentAccount) {
 	if revision := acc.declaration.GetDynamic(); revision > 0 {
 		a.RejectAssignment(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
 	}
 }
 
-// includeAccount marks an account as declared. If it was excluded before, its facts are sent again, because the bridge
-// does not have them.
+// includeAccount marks an account as declared. If the account was excluded before, its cluster information is sent
+// again, because the bridge does not have it.
 func (a *Agent) includeAccount(acc *agentAccount) {
 	if acc.excludedReason != "" {
 		acc.excludedReason, acc.clusterInfoPending = "", acc.clusterInfo != nil
@@ -110,8 +110,8 @@ func (a *Agent) includeAccount(acc *agentAccount) {
 	}
 }
 
-// declaredAccount returns the named account if it is declared to the bridge, and nil otherwise. Frames about other
-// accounts were already in flight when the account was withdrawn.
+// declaredAccount returns the named account if it is declared to the bridge, and nil otherwise. Callers use it to
+// ignore frames that were in flight when an account was withdrawn.
 func (a *Agent) declaredAccount(name string) *agentAccount {
 	if acc := a.accounts[name]; acc != nil && acc.excludedReason == "" {
 		return acc

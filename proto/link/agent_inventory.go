@@ -47,14 +47,15 @@ func (a *Agent) NextInventory() *linkv1.InventoryUp {
 	return nil
 }
 
-// nextFrame builds the account's next step. It returns nil if there is nothing to send.
+// nextFrame builds the account's next inventory frame: a digest, a snapshot page or a batch. It returns nil if there is
+// nothing to send.
 func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	frame := &linkv1.InventoryUp{Account: acc.name, Epoch: acc.epoch, Seq: acc.lastSentSeq + 1}
 	switch {
 	case acc.fillDigest(a, frame):
 	case acc.fillPage(a, frame):
 	case acc.fillBatch(a, frame):
-	case acc.fillPage(a, frame): // the page yielded to a batch, but none was ready
+	case acc.fillPage(a, frame): // the first fillPage let a batch go first, but no batch was ready
 	default:
 		return nil
 	}
@@ -62,9 +63,9 @@ func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 	return frame
 }
 
-// fillDigest puts the digest of a due group into frame and reports whether it did. The group must have no unsent
-// changes, because the bridge compares the digest with the result of the preceding steps. The first comparison needs no
-// digest if the group is empty in both the records and the survey.
+// fillDigest puts the digest of a row group that is due for comparison into frame, and reports whether it did. The
+// group must have no unsent changes, because the bridge compares the digest with the rows that the preceding frames
+// wrote. The first comparison needs no digest if the group is empty in both the records and the database.
 func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 	for _, g := range acc.groupList {
 		if g.stage != stageDue || g.unsentChanges > 0 || len(g.requestedItems) > 0 || acc.fetchingGroup == g ||
@@ -119,8 +120,8 @@ func (acc *agentAccount) fillPage(a *Agent, frame *linkv1.InventoryUp) bool {
 }
 
 // fillBatch puts the oldest unsent changes into frame and reports whether it did. While the outboxes are more than half
-// full, a small batch waits for more changes or for earlier steps to be acknowledged. Otherwise space would be freed,
-// and batches sent, one object at a time.
+// full, a small batch waits for more changes or for earlier frames to be acknowledged. Without that wait, each
+// acknowledgment would free space for one object, and every batch would hold only that object.
 func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
 	if a.outboxBytes > a.cfg.TotalBytes/2 && len(acc.outbox.unackedSteps) > 0 &&
 		acc.outbox.unsentBytes < a.cfg.BatchBytes/2 {
@@ -151,7 +152,7 @@ func (acc *agentAccount) fillBatch(a *Agent, frame *linkv1.InventoryUp) bool {
 	return false
 }
 
-// dropOversized removes bodies that exceed the bridge's size limit from a set. The rest of the set is still sent.
+// dropOversizedRows removes bodies that exceed the bridge's size limit from a set. The rest of the set is still sent.
 func (acc *agentAccount) dropOversizedRows(a *Agent, set *changeSet) {
 	maxBody := int(a.session.welcome.GetMaximumBodyBytes())
 	if maxBody == 0 || set.bytes <= maxBody {
@@ -169,8 +170,8 @@ func (acc *agentAccount) dropOversizedRows(a *Agent, set *changeSet) {
 	}
 }
 
-// markRejected records that an item cannot be stored. The item then counts as absent, so that the rest of its group can
-// be in sync and a complete snapshot deletes its outdated row.
+// markRejected records that an item cannot be stored. Comparisons then treat the item as missing from the records. The
+// rest of its row group can therefore be in sync, and the next snapshot deletes the item's outdated row.
 func (acc *agentAccount) markRejected(a *Agent, g *groupSyncState, key string, hash uint64, reason string) {
 	if g.rejectedItems == nil {
 		g.rejectedItems = make(map[string]uint64)
@@ -181,12 +182,12 @@ func (acc *agentAccount) markRejected(a *Agent, g *groupSyncState, key string, h
 	a.emit(Note{What: NoteRejected, Account: acc.name, Epoch: acc.epoch, Group: g.protoGroup, Key: key, Reason: reason})
 }
 
-// Unsettled counts what remains out of sync after all retries, across the accounts that this agent caches: groups that
-// the bridge gave up on, and items that cannot be stored.
+// Unsettled returns the number of row groups that are still out of sync after repeated resyncs, and the number of items
+// that cannot be stored. It ignores accounts that are on standby.
 func (a *Agent) Unsettled() (groups, items int) {
 	for _, acc := range a.accounts {
 		if acc.phase == phaseStandby {
-			continue // the agent that caches the account reports these
+			continue // counted by the agent that caches the account
 		}
 		for _, g := range acc.groupList {
 			if g.resyncFailed {
@@ -198,8 +199,8 @@ func (a *Agent) Unsettled() (groups, items int) {
 	return groups, items
 }
 
-// processWanted resolves requested items while the outbox has space. It rebuilds links and logical rows from the
-// records, and fetches object bodies. It reports whether there is more to send.
+// processRequestedItems queues the items that the bridge requested, while the outbox has space. It rebuilds links and
+// logical rows from the records, and fetches object bodies. It reports whether there is more to send.
 func (a *Agent) processRequestedItems(acc *agentAccount) (more bool) {
 	if acc.requestedItemCount == 0 {
 		acc.freeRequestQueues()

@@ -45,14 +45,15 @@ func (a *Agent) NextOperation() *linkv1.OperationUp {
 	return a.ledger.nextFrame()
 }
 
-// OutputCapacity returns how many bytes the operation may pass to Output. If it returns zero, the shell must wait for
-// credit or for the operation to end.
+// OutputCapacity returns how many bytes the operation may pass to Output. If it returns zero, the host program must
+// wait for credit or for the operation to end.
 func (a *Agent) OutputCapacity(id string) int { return a.ledger.outputCapacity(id) }
 
-// Output appends at most OutputRoom bytes to a running operation's output. The Agent takes ownership of data.
+// Output appends data to a running operation's output. The length of data must not exceed OutputCapacity. The Agent
+// takes ownership of data.
 func (a *Agent) Output(id string, data []byte) { a.ledger.appendOutput(id, data) }
 
-// Finish completes a running operation. A nil outcome is a bug in the shell and is reported as STATE_UNKNOWN.
+// Finish completes a running operation. A nil outcome is a bug in the host program and is reported as STATE_UNKNOWN.
 func (a *Agent) Finish(now time.Time, id string, outcome *linkv1.Outcome) {
 	a.advanceClock(now)
 	a.ledger.finish(a.now, id, outcome)

@@ -25,7 +25,7 @@ func (a *Agent) ReceivedInventory(now time.Time, frame *linkv1.InventoryDown) {
 		}
 	case *linkv1.InventoryDown_Verdict:
 		if acc := a.attachedAccount(f.Verdict.GetAccount(), f.Verdict.GetEpoch()); acc != nil {
-			// A verdict implicitly acknowledges its step.
+			// The response to a digest also acknowledges the frame that carried the digest.
 			acc.acknowledge(a, f.Verdict.GetSeq())
 			acc.handleDigestResult(a, f.Verdict)
 		}
@@ -50,7 +50,8 @@ func (a *Agent) attachedAccount(account string, epoch uint64) *agentAccount {
 	return acc
 }
 
-// acknowledge removes committed changes from the outbox. That frees space, so the shell may resume reading its watch.
+// acknowledge removes committed changes from the outbox. That frees space, so the host program may resume reading its
+// watch.
 func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	if seq > acc.lastSentSeq {
 		a.closeWithProtocolError(fmt.Sprintf("the bridge acknowledged step %d of account %q, but only %d were sent", seq, acc.name,
@@ -75,7 +76,8 @@ func (acc *agentAccount) acknowledge(a *Agent, seq uint64) {
 	a.closeIfDrained()
 }
 
-// groupAwaitingVerdict returns the group whose digest was sent as step seq and has no verdict yet, or nil.
+// groupAwaitingDigestResult returns the row group whose digest was sent with sequence number seq, if the bridge has not
+// responded yet. Otherwise it returns nil.
 func (acc *agentAccount) groupAwaitingDigestResult(seq uint64) *groupSyncState {
 	for _, g := range acc.groupList {
 		if g.stage == stageDigestSent && g.digestSeq == seq {
@@ -85,7 +87,7 @@ func (acc *agentAccount) groupAwaitingDigestResult(seq uint64) *groupSyncState {
 	return nil
 }
 
-// handleVerdict processes the bridge's response to a digest.
+// handleDigestResult processes the bridge's response to a digest.
 func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
 	g := acc.groupAwaitingDigestResult(v.GetSeq())
 	if g == nil {
@@ -113,7 +115,7 @@ func (acc *agentAccount) handleDigestResult(a *Agent, v *linkv1.Verdict) {
 	a.scheduleSend(acc)
 }
 
-// handleSurvey records which groups have rows in the tables.
+// handleStoredGroups records which row groups have rows in the database.
 func (acc *agentAccount) handleStoredGroups(a *Agent, s *linkv1.Survey) {
 	for _, surveyed := range s.GetGroups() {
 		if key := groupKeyOf(surveyed); acc.groups[key] != nil || key.typ != "" && len(acc.groupList) < maxGroups {
@@ -125,7 +127,8 @@ func (acc *agentAccount) handleStoredGroups(a *Agent, s *linkv1.Survey) {
 	acc.emitPendingPolicy(a)
 }
 
-// handleWant queues the items that the bridge requests. A request without keys asks for a comparison of the group.
+// handleItemRequest queues the items that the bridge requests. A request without keys asks for a comparison of the row
+// group.
 func (acc *agentAccount) handleItemRequest(a *Agent, w *linkv1.Want) {
 	key := groupKeyOf(w.GetGroup())
 	if acc.groups[key] == nil && (key.typ == "" || len(acc.groupList) >= maxGroups) {
@@ -155,7 +158,7 @@ func (acc *agentAccount) handleItemRequest(a *Agent, w *linkv1.Want) {
 	a.scheduleSend(acc)
 }
 
-// freeWanted frees the maps and queues of wanted items once they are empty, because they never shrink.
+// freeRequestQueues frees the empty maps and queues of requested items, which would otherwise keep their peak size.
 func (acc *agentAccount) freeRequestQueues() {
 	if !acc.requestQueuesAllocated {
 		return
@@ -166,7 +169,7 @@ func (acc *agentAccount) freeRequestQueues() {
 	}
 }
 
-// addWanted marks an item as requested by the bridge.
+// addRequestedItem marks an item as requested by the bridge.
 func (acc *agentAccount) addRequestedItem(g *groupSyncState, key string) {
 	if g.requestedItems == nil {
 		g.requestedItems = make(map[string]struct{})
@@ -180,7 +183,7 @@ func (acc *agentAccount) addRequestedItem(g *groupSyncState, key string) {
 	acc.requestQueuesAllocated = true
 }
 
-// inFlightKeys returns the keys of a group's rows whose newest state is unsent or unacknowledged. Resending those rows
+// inFlightKeys returns the keys of the rows in g whose newest state is unsent or unacknowledged. Resending those rows
 // would be redundant.
 func (acc *agentAccount) inFlightKeys(g *groupSyncState) map[string]struct{} {
 	if g.key.relType != "" {
@@ -191,8 +194,8 @@ func (acc *agentAccount) inFlightKeys(g *groupSyncState) map[string]struct{} {
 	return keys
 }
 
-// handleRejected processes the bridge's report that an item cannot be stored. The report applies only to the state that
-// was sent, which is still unacknowledged.
+// handleRejected processes a frame in which the bridge rejects an item that cannot be stored. The rejection applies
+// only to the version of the item that was sent, which is still in the outbox.
 func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 	g := acc.groups[groupKeyOf(r.GetGroup())]
 	if g == nil {
@@ -205,8 +208,8 @@ func (acc *agentAccount) handleRejected(a *Agent, r *linkv1.Rejected) {
 		}
 		return
 	}
-	// If several states are in flight, the rejection is ambiguous. The group then stays out of sync, and the bridge
-	// requests the item again.
+	// If several versions of the row are in flight, it is unknown which one was rejected, so none is marked. The row
+	// group stays out of sync, and the bridge requests the row again.
 	var sent *linkv1.Change
 	states := 0
 	acc.outbox.forEachItem(g, func(it *outboxItem) {

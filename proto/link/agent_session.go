@@ -15,8 +15,8 @@ type agentSession struct {
 	welcome         *linkv1.Welcome
 	inventoryCredit int
 	helloPending    bool
-	// declareDue is true if the accounts changed since they were last declared. factsDue and comparedDue are true if
-	// any account has facts or comparison results to send.
+	// declarationPending is true if the accounts changed since they were last declared. clusterInfoPending and
+	// syncStatusPending are true if the field of the same name may be set in any account.
 	declarationPending bool
 	// replacedAccounts holds the accounts whose records were replaced after they were declared. They are withdrawn and
 	// then declared again, so that the bridge reattaches them.
@@ -146,8 +146,8 @@ func (a *Agent) receiveWelcome(w *linkv1.Welcome) {
 	a.emit(OpenStreams{Secret: w.GetSessionSecret()})
 }
 
-// receiveVerdict handles the registry's decision on one account. If the account is accepted, an Attached frame follows
-// unless another agent caches it.
+// receiveAccountDecision handles the registry's decision on one account. If the account is accepted, an Attached frame
+// follows unless another agent caches it.
 func (a *Agent) receiveAccountDecision(v *linkv1.AccountVerdict) {
 	if v.GetRemoved() {
 		a.pendingRemovals = removeName(a.pendingRemovals, v.GetAccount())
@@ -233,13 +233,13 @@ func (a *Agent) tickSession() {
 	a.closeIfDrained()
 }
 
-// protocolError ends the session because the bridge violated the protocol.
+// closeWithProtocolError ends the session because the bridge violated the protocol.
 func (a *Agent) closeWithProtocolError(reason string) {
 	a.endSession(Disconnect{Code: linkv1.Close_CODE_PROTOCOL, Reason: reason})
 }
 
-// endSession stops the session and asks the shell to close it. After that, incoming frames are ignored and only a
-// pending Goodbye is sent.
+// endSession stops the session and asks the host program to close it. After that, incoming frames are ignored and only
+// a pending Goodbye is sent.
 func (a *Agent) endSession(d Disconnect) {
 	if a.session == nil || a.session.ended {
 		return
@@ -330,9 +330,9 @@ func (a *Agent) nextClusterInfoFrame() *linkv1.SessionUp {
 	return nil
 }
 
-// buildHello returns the Hello frame, which includes the epochs that this process received. They are compared with the
-// fences in the database: if no other process attached the account since, the agent continues without comparing
-// everything.
+// buildHello returns the Hello frame, which includes the last epoch of each account. The bridge compares those epochs
+// with the fences in the database. If no other process has attached an account since, the agent resumes caching it
+// without a full comparison.
 func (a *Agent) buildHello() *linkv1.Hello {
 	h := &linkv1.Hello{
 		Capability:        uint32(a.cfg.Capability),
@@ -348,7 +348,7 @@ func (a *Agent) buildHello() *linkv1.Hello {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: acc.name, Epoch: acc.epoch, Anew: !acc.canResume})
 		}
 	}
-	// Include departed accounts, because they may return during the session.
+	// Include the accounts that the agent no longer serves, because they may be added again during the session.
 	for _, name := range sortedNames(a.removedAccountEpochs) {
 		if a.accounts[name] == nil {
 			h.Resumes = append(h.Resumes, &linkv1.Resume{Account: name, Epoch: a.removedAccountEpochs[name],

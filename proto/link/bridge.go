@@ -15,13 +15,14 @@ type BridgeConfig struct {
 	// Bridge identifies the process. Session identifies the session in logs and in Operations. Secret authenticates the
 	// session's other streams.
 	Bridge, Session, Secret string
-	// Format is the cats.Format of the tables, and OldestFormat (Format) is the oldest format that an agent may render.
+	// Format is the cats.Format of the database tables. OldestFormat is the oldest format that an agent may render, and
+	// defaults to Format.
 	Format, OldestFormat uint32
 	// Capability and MinimumCapability default to Current and Oldest.
 	Capability, MinimumCapability Capability
 	// Rand adds jitter to session ages and retries. It need not be cryptographically secure.
 	Rand *rand.Rand
-	// LinkID returns the key of a link within its group. Set it to cats.Link.ID.
+	// LinkID returns the key of a link within its row group. Set it to cats.Link.ID.
 	LinkID func(account string, l *linkv1.Link) string
 
 	// Heartbeat (15 s) is the agent's heartbeat interval. The session ends if no frame arrives for Silence (2
@@ -32,27 +33,29 @@ type BridgeConfig struct {
 	Age, Grace time.Duration
 	// HelloWait (10 s) is the timeout for the agent's Hello.
 	HelloWait time.Duration
-	// Window (8 MiB) limits the inventory that may be in flight or unprocessed. Share returns how much of the window
-	// the agent may currently use, which must be positive; if Share is nil, the agent may use all of it. Share is
-	// called whenever credit is granted, so that many agents together cannot exhaust the bridge's memory. Its value at
-	// Welcome becomes the session's window.
+	// Window (8 MiB) limits the inventory bytes that may be in flight or unprocessed. Share returns how much of the
+	// window the agent may currently use, which must be positive. If Share is nil, the agent may use the whole window.
+	// Share is called whenever credit is granted, so that many agents together cannot exhaust the bridge's memory. The
+	// value that it returns when Welcome is sent is the maximum for the session.
 	Window int
 	Share  func() int
 	// MaximumBody (1 MiB) is the size limit for a stored body.
 	MaximumBody int
-	// Pipeline (8) limits the concurrent writes of one account. Resyncs (8) limits how many of the session's groups are
-	// compared item by item concurrently.
+	// Pipeline (8) limits the concurrent writes of one account. Resyncs (8) limits how many of the session's row groups
+	// are compared item by item at the same time.
 	Pipeline, Resyncs int
-	// ResyncWait (2 min) is how long a resync permit stays valid without a page from the agent.
+	// ResyncWait (2 min) is how long a resync may wait for the agent's next page before its slot is given to another
+	// row group.
 	ResyncWait time.Duration
 	// Backlog (1,024) limits the frames queued for the agent. No further steps are processed while the queue is full.
 	Backlog int
 	// Accounts (10,000) limits how many accounts one agent may declare.
 	Accounts int
-	// CheckInterval is how often agents compare an in-sync group again. If it is zero, agents use their own setting.
+	// CheckInterval is how often agents compare an in-sync row group again. If it is zero, agents use their own
+	// setting.
 	CheckInterval time.Duration
-	// Overseen lists the types that the shell monitors itself by calling Ask. Agents need not compare them more often
-	// than other types.
+	// Overseen lists the types whose rows the host program monitors itself, calling RequestComparison when needed.
+	// Agents need not compare these types more often than others.
 	Overseen []string
 	// MetricsInterval is how often agents may send their metrics. Zero disables agent metrics.
 	MetricsInterval time.Duration
@@ -115,20 +118,21 @@ type Bridge struct {
 	accounts     map[string]*bridgeAccount
 	accountList  []*bridgeAccount
 	resumePoints map[string]*linkv1.Resume
-	// factBytes is the total size of the latest facts of all accounts.
+	// clusterInfoBytes is the total size of the latest cluster information of all accounts.
 	clusterInfoBytes int
-	// pendingRemovals lists the removed accounts that the registry has not confirmed. declaring is true while a Declare
-	// is in progress, and redeclare is true if another Declare must follow it.
+	// pendingRemovals lists the removed accounts that the registry has not confirmed. declareInProgress is true from a
+	// Declare action until DeclareDone. declareQueued is true if another Declare must follow.
 	pendingRemovals                  []string
 	declareInProgress, declareQueued bool
 	declareRetry                     retryTimer
 
-	// creditUsed is how much of its window the agent has used. creditOwed is how much the next Credit frame can return.
+	// creditUsed is how many bytes of its window the agent has used. creditToReturn is how many of those bytes have
+	// been processed and can be returned in the next Credit frame.
 	creditUsed, creditToReturn int
 	// pendingWriteBytes holds the size of each write that has no result yet, including writes from earlier attaches.
 	pendingWriteBytes map[writeKey]int
 	activeResyncs     int
-	// permitQueue holds the groups that wait for a free resync slot.
+	// permitQueue holds the row groups that wait for a free resync slot.
 	permitQueue queue[resyncPermitRequest]
 
 	sessionFrames   queue[*linkv1.SessionDown]

@@ -12,10 +12,10 @@ type bridgeAccount struct {
 	name                  string
 	declaration           *linkv1.Account
 	hasDecision, accepted bool
-	// verdict is the last verdict sent to the agent.
+	// lastDecision is the registry's last decision to accept or reject the account, as sent to the agent.
 	lastDecision       *linkv1.AccountVerdict
 	pendingClusterInfo *linkv1.Facts
-	// factBytes is the size of the account's latest facts.
+	// clusterInfoBytes is the size of the account's latest cluster information.
 	clusterInfoBytes int
 
 	phase       attachPhase
@@ -23,22 +23,22 @@ type bridgeAccount struct {
 	// lastEpoch is the newest epoch given to this agent process. epoch is the current epoch, or 0 if the account is not
 	// attached.
 	lastEpoch, epoch uint64
-	// needsFreshAttach is true if the agent has no state from an earlier attach, regardless of the fence. The agent
-	// then waits for a survey.
+	// needsFullAttach is true if the agent has no state from an earlier attach. The next attach then starts a full
+	// comparison, even if the fence is unchanged, and the agent waits for the list of stored row groups.
 	needsFullAttach bool
 
-	// nextSeq is the expected sequence number of the next step. ackedSeq is that of the last committed and acknowledged
-	// step.
+	// nextSeq is the sequence number expected in the next inventory frame. ackedSeq is the sequence number of the last
+	// frame that was committed and acknowledged.
 	nextSeq, ackedSeq uint64
 	queuedSteps       queue[inventoryStep]
-	// writes holds the writes in progress, oldest first.
+	// pendingWrites holds the writes in progress, oldest first.
 	pendingWrites []pendingWrite
 	// blockingStep is the step that is waiting for a database result. Later steps are not processed until it completes.
 	blockingStep inventoryStep
 	// snapshot is the state of the snapshot that the agent is sending, if any.
 	snapshot    *snapshotDiff
 	comparisons map[groupKey]*groupComparison
-	// surveyRetry schedules the retry of a failed ReadGroups.
+	// readGroupsRetry schedules the retry of a failed ReadGroups.
 	readGroupsRetry retryTimer
 }
 
@@ -99,8 +99,8 @@ type AttachResult struct {
 	Account   string
 	Epoch     uint64
 	Continues bool
-	// StandBy is the reason why the account was not attached, for example because another live agent caches it. It is
-	// empty on success. The agent stays on standby until AttachAgain is called.
+	// StandBy is the reason why the account was not attached, for example because another connected agent caches it. It
+	// is empty on success. The agent stays on standby until AttachAgain is called.
 	StandBy string
 	// HeldBy is the name of the agent that caches the account.
 	//
@@ -152,8 +152,9 @@ func detachedFrame(account string, epoch uint64, reason string) *linkv1.SessionD
 	}}}
 }
 
-// becomeAttached starts an epoch, in which the agent's steps are numbered from 1. If another process may have written
-// rows since this one did, the bridge sends a survey (ReadGroups) and the agent compares every group.
+// becomeAttached starts a new epoch, in which the agent's inventory frames are numbered from 1. If another process may
+// have written rows in the meantime, the bridge lists the stored row groups (ReadGroups) and the agent compares every
+// group.
 func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
 	acc.attachRetry.nextAttempt = time.Time{}
 	acc.phase = phaseAttached
@@ -173,8 +174,8 @@ func (b *Bridge) becomeAttached(acc *bridgeAccount, r AttachResult) {
 	}
 }
 
-// detach ends an attach and drops the steps that were received but not written, which the agent still has. The fence
-// stops any writes in progress.
+// detach ends an attach. It drops the frames that were received but not written; the agent keeps their changes and
+// resends them. The fence stops any writes in progress.
 func (b *Bridge) detach(acc *bridgeAccount, reason string) {
 	previousPhase := acc.phase
 	acc.becomeWaiting()

@@ -9,8 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// handleDeclaration processes the agent's list of accounts. Accounts missing from the list leave the session, but only
-// those in removed leave Clouddriver.
+// handleDeclaration processes the agent's complete list of accounts. The session stops serving any account that is
+// missing from the list. Only the accounts named in removed are also removed from Clouddriver.
 func (b *Bridge) handleDeclaration(accounts []*linkv1.Account, removed []string) {
 	if len(accounts) > b.cfg.Accounts || len(b.pendingRemovals)+len(removed) > b.cfg.Accounts {
 		b.closeWithProtocolError(fmt.Sprintf("the agent declared more than %d accounts", b.cfg.Accounts))
@@ -63,7 +63,8 @@ func (b *Bridge) removeAccount(acc *bridgeAccount, reason string) {
 	acc.clusterInfoBytes = 0
 	b.detach(acc, reason)
 	if len(b.resumePoints) < 2*b.cfg.Accounts {
-		// If the account returns, it has new records, and this process must not reuse an epoch.
+		// Remember the last epoch, so that it is not reused if the agent declares the account again. The account would
+		// then have new records and need a full comparison.
 		b.resumePoints[acc.name] = &linkv1.Resume{Account: acc.name, Epoch: acc.lastEpoch, Anew: true}
 	}
 	if acc.accepted {
@@ -107,7 +108,8 @@ func (b *Bridge) emitDeclare() {
 	b.emit(Declare{Agent: b.agent, Accounts: list, Removed: append([]string(nil), b.pendingRemovals...)})
 }
 
-// Reconsider declares all accounts to the registry again. Call it when a verdict may have changed.
+// Reconsider declares all accounts to the registry again. Call it when the registry's decision to accept or reject an
+// account may have changed.
 func (b *Bridge) Reconsider(now time.Time) {
 	b.advanceClock(now)
 	if !b.ended && b.agent != nil && !b.awaitingAccounts {
@@ -115,8 +117,8 @@ func (b *Bridge) Reconsider(now time.Time) {
 	}
 }
 
-// DeclareDone completes a Declare action, with one verdict for each declared or removed account. A non-nil err means
-// that some verdicts are missing. The given verdicts still apply, and the Declare is retried.
+// DeclareDone completes a Declare action, with the registry's decision for each declared or removed account. A non-nil
+// err means that some decisions are missing. In that case the others are applied, and the Declare is retried.
 func (b *Bridge) DeclareDone(now time.Time, verdicts []*linkv1.AccountVerdict, err error) {
 	b.advanceClock(now)
 	if b.ended || !b.declareInProgress {
@@ -136,7 +138,8 @@ func (b *Bridge) DeclareDone(now time.Time, verdicts []*linkv1.AccountVerdict, e
 	}
 }
 
-// applyVerdict applies the registry's decision on one account. It forwards the verdict to the agent only if it changed.
+// applyAccountDecision applies the registry's decision to accept or reject one account. It forwards the decision to the
+// agent only if it changed.
 func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 	frame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: v}}
 	if v.GetRemoved() {

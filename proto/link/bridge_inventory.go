@@ -140,7 +140,7 @@ type WriteResult struct {
 	Rejected []*linkv1.Rejected
 	// Fenced is true if nothing was written because the account's fence changed.
 	Fenced bool
-	// Err is set if nothing was written and the shell will not retry.
+	// Err is set if nothing was written and the host program will not retry.
 	Err error
 }
 
@@ -219,7 +219,7 @@ func (b *Bridge) acknowledge(acc *bridgeAccount, seq uint64) {
 			ack.Seq = seq
 			return
 		}
-		// A queued verdict already acknowledges its step.
+		// The queued response to a digest already acknowledges this sequence number.
 		if v := (*last).GetVerdict(); v != nil && v.GetAccount() == acc.name && v.GetEpoch() == acc.epoch &&
 			v.GetSeq() == seq {
 			return
@@ -248,8 +248,9 @@ func (b *Bridge) resumeSteps(acc *bridgeAccount) {
 	b.grantCredit()
 }
 
-// grantCredit returns credit to the agent, in quarters of the window or in full when nothing is left to process. It
-// withholds very small amounts, so that not every digest is followed by a needless Credit frame.
+// grantCredit returns flow control credit to the agent. It waits until a quarter of the window can be returned, or
+// until all received frames have been processed. It never returns very small amounts, which would add a Credit frame
+// after every digest.
 func (b *Bridge) grantCredit() {
 	share := min(b.cfg.Share(), b.cfg.Window)
 	credit := min(b.creditToReturn, share-(b.cfg.Window-b.creditUsed)) // subtract the credit that the agent still has

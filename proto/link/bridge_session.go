@@ -118,18 +118,19 @@ func (b *Bridge) acceptSession(h *linkv1.Hello) {
 
 func (b *Bridge) sendSession(frame *linkv1.SessionDown) { b.sessionFrames.push(frame) }
 
-// These limits apply to the data that an agent reports about itself and its accounts, which every bridge retains.
+// These limits bound the data that an agent reports about itself and its accounts, because every bridge keeps a copy.
 const (
 	maxNameBytes        = limits.NameBytes
 	maxDeclarationBytes = limits.DeclarationBytes
-	// maxFactsBytes is enough for 10,000 namespaces and 10,000 kinds.
+	// maxClusterInfoBytes is enough for 10,000 namespaces and 10,000 kinds.
 	maxClusterInfoBytes = limits.FactsBytes
-	// maxSessionFactsBytes limits the facts of all accounts in a session.
+	// maxSessionClusterInfoBytes limits the cluster information of all accounts in a session.
 	maxSessionClusterInfoBytes = limits.FactsPerAgentBytes
 )
 
-// receiveFacts stores an account's facts. It holds them back until the registry accepts the account, so that an agent
-// cannot write to another agent's accounts. Oversized facts are replaced with an error message.
+// receiveClusterInfo stores an account's cluster information. It delays storing until the registry accepts the account,
+// so that an agent cannot write to another agent's accounts. Information that exceeds a size limit is replaced with an
+// error message.
 func (b *Bridge) receiveClusterInfo(f *linkv1.Facts) {
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
@@ -201,7 +202,8 @@ func (b *Bridge) Withdraw(now time.Time, account string) {
 	}
 }
 
-// Leaving reports whether the agent has sent Goodbye, so that the session ends after its last operation (see Busy).
+// Leaving reports whether the agent has sent Goodbye and the session is still open. Such a session ends after its last
+// operation (see Busy).
 func (b *Bridge) Leaving() bool { return b.goodbyeReceived && !b.ended }
 
 // Busy records whether the session has operations in progress. Call it on each tick. After Goodbye, the session closes
@@ -224,7 +226,7 @@ func (b *Bridge) Close(now time.Time, code linkv1.Close_Code, reason string, ret
 	b.endSession(code, reason)
 }
 
-// protocolError closes the session because the agent violated the protocol.
+// closeWithProtocolError closes the session because the agent violated the protocol.
 func (b *Bridge) closeWithProtocolError(reason string) {
 	b.Close(b.now, linkv1.Close_CODE_PROTOCOL, reason, 0)
 }

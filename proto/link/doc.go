@@ -3,16 +3,19 @@
 //
 // The package has three state machines. Agent represents one agent process and outlives its sessions. Bridge is the
 // bridge's end of one session. Operations tracks the operations that a bridge's callers are waiting for, and also
-// outlives sessions. All three are pure: they use no clock, network, goroutines or locks. Those belong to the
-// surrounding program, which is called the shell.
+// outlives sessions. All three are pure: they use no clock, network, goroutines or locks. Those belong to the host
+// program, the code that owns a state machine and performs its I/O.
+//
+// A row group is the unit of comparison: the rows of one type, or the links between two types. An item is one row or
+// link. A step is one numbered inventory frame: a batch of changes, a digest or a snapshot page.
 //
 // # Driving a state machine
 //
-// The shell guards each state machine with one mutex. While holding the mutex, it repeats these steps:
+// The host program guards each state machine with one mutex. While holding the mutex, it repeats these steps:
 //
 //  1. Pass in one input: a received frame, the result of an earlier action, a change in the cluster, or the time.
-//  2. Call NextAction until it returns nil, and perform each action. If the action's documentation names a method to
-//     respond with, call that method later, even if the action failed.
+//  2. Call NextAction until it returns nil, and perform each action. If the action's documentation names a method
+//     to respond with, call that method later, even if the action failed.
 //  3. Notify the stream writers. When its stream is writable, each writer gets the next frame from NextSession,
 //     NextInventory or NextOperation. Frames are not built until they can be sent.
 //
@@ -35,28 +38,28 @@
 //
 // # Sessions
 //
-// When a stream to a bridge opens, the agent's shell calls Agent.Connected, and the bridge's shell creates a Bridge.
-// The first frames are Hello and Welcome. Then:
+// When a stream to a bridge opens, the agent's host program calls Agent.Connected, and the bridge's host program
+// creates a Bridge. The first frames are Hello and Welcome. Then:
 //
 //   - The bridge asks its registry which accounts the agent may serve (Declare, DeclareDone).
 //   - The bridge moves the fence of each accepted account (Attach, AttachDone). The new epoch blocks earlier writers.
-//   - The agent emits OpenStreams, and its shell opens the inventory and operations streams.
+//   - The agent emits OpenStreams, and its host program opens the inventory and operations streams.
 //   - Change sets are sent under credit-based flow control, committed (Write, WriteDone) and acknowledged.
-//   - Groups of rows are compared by digest (ReadDigest, DigestDone). Keys are sent only for groups that differ.
+//   - Row groups are compared by digest (ReadDigest, DigestDone). Keys are sent only for groups that differ.
 //
-// When the streams close for any reason, both shells call Lost. The Agent is reused for the next session, and the
-// Bridge is discarded.
+// When the streams close for any reason, both host programs call Lost. The Agent is reused for the next session, and
+// the Bridge is discarded.
 //
 // # Inventory
 //
-// The agent's shell guards each account's Records, which package cats implements, with the state machine's mutex.
-// Before changing the records, the shell calls Agent.Room, and stops reading the watch while the outbox is full. It
-// then updates the records and passes the change set to Agent.Put. Agent.Live marks a type's list as complete. Until
-// then, no row of that type can be swept.
+// The agent's host program guards each account's Records, which package cats implements, with the state machine's
+// mutex. Before changing the records, the host program calls Agent.HasOutboxSpace, and stops reading the watch while
+// the outbox is full. It then updates the records and passes the change set to Agent.Put. Agent.Live marks a type's
+// list as complete. Until then, no resync can delete rows of that type.
 //
 // # Operations
 //
-// A caller submits a Request. The shell sends the frames that Operations.Next returns for a session, passes the
+// A caller submits a Request. The host program sends the frames that Operations.Next returns for a session, passes the
 // responses to Operations.Received, and delivers the events from NextEvent to the caller. If the session breaks, the
 // operation is resumed by its ID in the agent process's next session.
 //
@@ -65,7 +68,7 @@
 // Three types document their state transitions:
 //
 //   - attachPhase is the caching state of an account in a session, on both sides.
-//   - syncStage is the progress of a group's comparison, on the agent.
+//   - syncStage is the progress of a row group's comparison, on the agent.
 //   - openOperation tracks which process may have started an operation, on the bridge.
 //
 // # Invariants

@@ -7,63 +7,67 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// syncStage is the progress of a group's comparison on the agent.
+// syncStage is the progress of a row group's comparison on the agent.
 //
 //	unknown → due → digest sent → in sync → due …
 //	                digest sent → out of sync → paging → pages sent → due …
-//	                digest sent → backoff → due … (the bridge gave up)
+//	                digest sent → backoff → due … (repeated resyncs failed)
 //
-// Each transition is a method of group whose name starts with "become", and only those methods set the stage. Any stage
-// returns to unknown if another process may have written the rows, and to due if the snapshot cannot be completed.
+// Each transition is a method of groupSyncState whose name starts with "become", and only those methods set the stage.
+// Any stage returns to unknown if another process may have written the rows, and to due if the snapshot cannot be
+// completed.
 type syncStage int
 
 const (
-	// stageUnknown means that the group is incomplete and has not been compared in this attach.
+	// stageUnknown means that the row group is incomplete and has not been compared in this attach.
 	stageUnknown syncStage = iota
-	// stageDue means that the digest is sent as soon as the group is complete and has no unsent changes.
+	// stageDue means that the digest is sent as soon as the row group is complete and has no unsent changes.
 	stageDue
-	// stageDigestSent means that the agent is waiting for the verdict.
+	// stageDigestSent means that the agent is waiting for the bridge's response to the digest.
 	stageDigestSent
-	// stageOutOfSync means that the group is queued to send its pages.
+	// stageOutOfSync means that the row group is queued to send its pages.
 	stageOutOfSync
-	// stagePaging means that the group's pages are being sent.
+	// stagePaging means that the row group's pages are being sent.
 	stagePaging
 	// stagePagesSent means that all pages were sent. The bridge may request more items until it acknowledges the last
 	// page.
 	stagePagesSent
 	// stageInSync means that the digests matched. The group is compared again at nextCheckAt.
 	stageInSync
-	// stageBackoff means that the bridge gave up. The group is compared again at nextCheckAt.
+	// stageBackoff means that the bridge stopped resyncing the row group after repeated failures. The group is compared
+	// again at nextCheckAt.
 	stageBackoff
 )
 
-// maxRejectedItems limits how many rejected items a group tracks. Any more keep the group out of sync until the bridge
-// gives up.
+// maxRejectedItems limits how many rejected items a row group tracks. Rejected items beyond the limit still count in
+// the digest, so the group's resyncs fail.
 const maxRejectedItems = 10_000
 
-// maxWantedItems limits how many items of one account a bridge may request at a time.
+// maxRequestedItems limits how many items of one account a bridge may request at a time.
 const maxRequestedItems = 1 << 20
 
-// group is the agent's comparison state for one group of rows or links.
+// groupSyncState is the agent's comparison state for one row group: the rows of one type, or the links between two
+// types.
 type groupSyncState struct {
 	key        groupKey
 	protoGroup *linkv1.Group
-	// unsentChanges is the number of the group's unsent changes in the outbox.
+	// unsentChanges is the number of the row group's unsent changes in the outbox.
 	unsentChanges int
 
 	stage syncStage
-	// mayHaveRows is true if the tables had rows of the group at attach time, or if it must be compared for another
-	// reason.
+	// mayHaveStoredRows is true if the database had rows in this row group at attach time, or if the group must be
+	// compared for another reason.
 	mayHaveStoredRows bool
 	nextCheckAt       time.Time
 	backoff           time.Duration
-	// confirmedInSync is true if the last verdict was a match, so that another match needs no Note.
+	// confirmedInSync is true if the digests matched in the last comparison. It prevents a repeated NoteAgreed event.
 	confirmedInSync bool
-	// gaveUp is true if the bridge gave up on the group and it has not been in sync since.
+	// resyncFailed is true if the bridge stopped resyncing the row group after repeated failures, and the group has not
+	// been in sync since.
 	resyncFailed bool
-	// caughtUp is true if the type's records are at least as recent as catchUpTo, the last time at which another
-	// process may have written its rows. No row of the type is swept until then. catchUpPending is true while a CatchUp
-	// action is in progress.
+	// catchUpTargetTime is the last time at which another process may have written the type's rows. caughtUp is true if
+	// the type's records are at least that recent. While it is false, no resync may delete rows of the type.
+	// catchUpPending is true while a CatchUp action is in progress.
 	caughtUp, catchUpPending bool
 	catchUpTargetTime        time.Time
 	// digestSeq and lastPageSeq are the sequence numbers of the digest and of the last page.
@@ -71,13 +75,13 @@ type groupSyncState struct {
 	// pageCursor is the last key of the previous page.
 	pageCursor string
 
-	// wanted holds the requested items that have not been sent. wantedQueue holds those not yet processed, and
-	// fetchQueue those whose objects must be fetched.
+	// requestedItems holds the keys that the bridge requested and that have not been sent. requestQueue holds the keys
+	// that have not been processed yet. fetchQueue holds the keys whose objects must be read from the API server.
 	requestedItems map[string]struct{}
 	requestQueue   queue[string]
 	fetchQueue     queue[string]
 
-	// rejected maps each rejected item to its hash. These items count as absent until they change.
+	// rejectedItems maps the key of each rejected item to its hash. Comparisons omit these items until they change.
 	rejectedItems map[string]uint64
 }
 
@@ -92,15 +96,16 @@ func (g *groupSyncState) becomeUnknown(now time.Time) {
 	g.caughtUp, g.catchUpPending, g.catchUpTargetTime = false, false, now
 }
 
-// becomeDue schedules the digest, which is sent once the group is complete and has no unsent changes.
+// becomeDue schedules the digest, which is sent once the row group is complete and has no unsent changes.
 func (g *groupSyncState) becomeDue() { g.stage = stageDue }
 
-// becomeDigestSent records that the digest is sent as step seq. The verdict refers to that number.
+// becomeDigestSent records that the digest was sent with sequence number seq. The bridge's response refers to that
+// number.
 func (g *groupSyncState) becomeDigestSent(seq uint64) {
 	g.stage, g.digestSeq, g.mayHaveStoredRows = stageDigestSent, seq, true
 }
 
-// becomeOutOfSync queues the group for a resync. An account sends the pages of one group at a time.
+// becomeOutOfSync queues the row group for a resync. An account sends the pages of one group at a time.
 func (g *groupSyncState) becomeOutOfSync(acc *agentAccount) {
 	g.stage = stageOutOfSync
 	acc.resyncQueue = append(acc.resyncQueue, g)
@@ -125,14 +130,14 @@ func (g *groupSyncState) becomeInSync(a *Agent) {
 	g.nextCheckAt = g.computeNextCheckTime(a)
 }
 
-// becomeBackoff schedules the next check with exponential backoff, after the bridge gave up.
+// becomeBackoff schedules the next check with exponential backoff, after repeated resyncs failed.
 func (g *groupSyncState) becomeBackoff(a *Agent) {
 	g.backoff = min(max(2*g.backoff, a.checkInterval()), maxResyncBackoff)
 	g.stage, g.resyncFailed = stageBackoff, true
 	g.nextCheckAt = a.now.Add(jitter(a, g.backoff))
 }
 
-// nextCheckTime returns the time of the next periodic check for a group that was just compared or resent.
+// computeNextCheckTime returns the time of the next periodic check for a row group that was just compared or resent.
 func (g *groupSyncState) computeNextCheckTime(a *Agent) time.Time {
 	interval := a.checkInterval()
 	if typeInterval, ok := a.cfg.CheckIntervals[g.key.typ]; ok && g.key.relType == "" &&
@@ -162,7 +167,8 @@ func jitter(a *Agent, interval time.Duration) time.Duration {
 	return interval/2 + time.Duration(a.cfg.Rand.Float64()*float64(interval))
 }
 
-// reattach restarts an unfinished comparison if the attach continues, and resets the group otherwise.
+// reattach updates the row group after an attach. If the attach resumes the previous one, an unfinished comparison
+// restarts. Otherwise all comparison state is reset.
 func (g *groupSyncState) reattach(now time.Time, continues bool) {
 	switch {
 	case !continues:
@@ -173,14 +179,14 @@ func (g *groupSyncState) reattach(now time.Time, continues bool) {
 	}
 }
 
-// clearItemState clears the wanted and rejected state of an item that changed.
+// clearItemState clears the requested and rejected state of an item that changed.
 func (g *groupSyncState) clearItemState(acc *agentAccount, key itemKey) {
 	if len(g.requestedItems) == 0 && len(g.rejectedItems) == 0 {
 		return
 	}
 	if g.key.relType != "" {
-		// A link's entry key is not available here. Wanted links are rebuilt from the records when they are processed,
-		// and all rejected links are retried.
+		// A link's entry key is not available here, so all rejected links are retried. Requested links need no update,
+		// because they are rebuilt from the records when they are processed.
 		g.rejectedItems = nil
 		return
 	}
@@ -192,7 +198,7 @@ func (g *groupSyncState) clearItemState(acc *agentAccount, key itemKey) {
 	}
 }
 
-// digest returns the digest of the group's records, excluding rejected items.
+// digest returns the digest of the row group's records, excluding rejected items.
 func (g *groupSyncState) digest(records Records) *linkv1.Digest {
 	count, xor := records.Digest(g.protoGroup)
 	for _, hash := range g.rejectedItems {
@@ -202,7 +208,7 @@ func (g *groupSyncState) digest(records Records) *linkv1.Digest {
 	return &linkv1.Digest{Group: g.protoGroup, Count: count, Xor: xor}
 }
 
-// nextPage returns the next page of the group's snapshot.
+// nextPage returns the next page of the row group's snapshot.
 func (g *groupSyncState) nextPage(records Records, limit int, begin bool) *linkv1.Page {
 	entries := records.Page(g.protoGroup, g.pageCursor, limit)
 	page := &linkv1.Page{Group: g.protoGroup, Begin: begin, End: len(entries) < limit, Entries: entries}

@@ -25,7 +25,7 @@ type itemKey struct{ from, to rowName }
 
 func (k itemKey) group() groupKey { return groupKey{k.from.typ, k.to.typ} }
 
-// itemOf returns the key of the item that c affects. ok is false if the change is not recognized or its key has no
+// itemKeyOf returns the key of the item that c affects. ok is false if the change is not recognized or its key has no
 // type.
 func itemKeyOf(c *linkv1.Change) (key itemKey, ok bool) {
 	switch c := c.GetChange().(type) {
@@ -53,10 +53,10 @@ func linkOf(c *linkv1.Change) *linkv1.Link {
 	return c.GetDeleteLink()
 }
 
-// rowKey returns the Entry key of a row.
+// rowEntryKey returns the Entry key of a row.
 func rowEntryKey(n rowName) string { return n.scope + "/" + n.name }
 
-// sizeOf estimates the size of a change in memory. It is close enough to the wire size to split batches.
+// estimateChangeSize estimates the size of a change in memory. It is close enough to the wire size to split batches.
 func estimateChangeSize(c *linkv1.Change) int {
 	const overhead = 48
 	size := overhead

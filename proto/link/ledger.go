@@ -9,7 +9,7 @@ import (
 const (
 	// maxChunkBytes limits the data in an Output frame. It is below the protocol's limit of 1 MiB.
 	maxChunkBytes = 256 << 10
-	// minOutputBuffer is how much output each running operation may buffer even if the ledger is full, so that no
+	// minOutputBufferBytes is how much output each running operation may buffer even if the ledger is full, so that no
 	// operation can starve another.
 	minOutputBufferBytes = 64 << 10
 	// maxOutputWindow limits the buffered output of one operation, regardless of the credit that a bridge grants.
@@ -36,8 +36,9 @@ type LedgerConfig struct {
 	// value disables queuing. Further operations are rejected. Each account may always have one running and one queued
 	// operation, so that it is never blocked by another account's API server.
 	Running, Waiting int
-	// Each (64) and EachWaiting (256) are the same limits for one account. Each is lower than the number of requests
-	// that may wait for an API server, which other accounts may share.
+	// Each (64) limits the concurrent operations of one account, and EachWaiting (256) limits its queued operations.
+	// Each is lower than the number of requests that may wait for one API server, because other accounts may use the
+	// same server.
 	Each, EachWaiting int
 	// Bytes (64 MiB) limits the buffered output of running and finished operations. Results (1,024) limits the retained
 	// results.
@@ -48,7 +49,7 @@ type LedgerConfig struct {
 	Retain time.Duration
 }
 
-// ledger tracks an agent's operations: which are running, how they ended, and which IDs must never start.
+// operationLedger tracks an agent's operations: which are running, how they ended, and which IDs must never start.
 //
 // Invariants:
 //   - A mutation starts at most once. Its ID has an entry or a tombstone from its first frame until no bridge can
@@ -67,25 +68,25 @@ type operationLedger struct {
 	active, finished []*ledgerEntry
 	sendQueue        queue[*ledgerEntry]
 	runningCount     int
-	// accountLimits holds per-account overrides of the concurrency limit.
+	// maxRunningByAccount holds per-account overrides of the concurrency limit.
 	maxRunningByAccount map[string]int
-	// results counts the finished entries that ran here. The other finished entries only report that they did not start
-	// or that their result is lost.
+	// resultCount counts the finished entries whose operation ran on this agent. The other finished entries only report
+	// that the operation did not start or that its result is lost.
 	resultCount int
-	// mutations counts the entries that are mutations. outputBytes is the total size of the buffered output.
+	// mutationCount counts the entries that are mutations. outputBytes is the total size of the buffered output.
 	mutationCount, outputBytes int
 	shutdownReason             string
 	lastSweepAt                time.Time
 }
 
-// entryState is the state of an operation on the agent. startWaiting moves an entry to entryRunning, and complete moves
-// it to entryFinished, even if it never ran.
+// entryState is the state of an operation on the agent. startWaitingOperations moves an entry to entryRunning, and
+// complete moves it to entryFinished, even if it never ran.
 type entryState int
 
 const (
 	// entryWaiting means that the operation is queued behind the concurrency limit.
 	entryWaiting entryState = iota
-	// entryRunning means that the shell is running the operation.
+	// entryRunning means that the host program is running the operation.
 	entryRunning
 	// entryFinished means that the outcome is retained until the caller receives it or it is evicted.
 	entryFinished
@@ -104,8 +105,8 @@ type ledgerEntry struct {
 	cancelReason string
 	// abandoned is true if the caller no longer wants the output or the result.
 	abandoned bool
-	// started is true if this entry ran the operation. removed is true if the entry has left the ledger, although
-	// queues may still refer to it.
+	// started is true if the operation was started for this entry. removed is true if the entry was deleted from the
+	// ledger, although queues may still refer to it.
 	started, removed bool
 
 	// chunks buffers the output in [baseOffset, endOffset). Output up to sentOffset was sent in this session, and
@@ -117,8 +118,8 @@ type ledgerEntry struct {
 	outcome *linkv1.Outcome
 	// arrivedAt and startedAt are used only to report timings.
 	arrivedAt, startedAt time.Time
-	// requested is true if a bridge is waiting for the operation in this session. outcomeSent is true if the outcome
-	// was sent in this session.
+	// awaitedByBridge is true if a bridge is waiting for the operation in this session. outcomeSent is true if the
+	// outcome was sent in this session.
 	awaitedByBridge, outcomeSent, inSendQueue bool
 }
 
@@ -202,8 +203,8 @@ func notStartedOutcome(reason string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED, Reason: reason}
 }
 
-// leavingOutcome returns a NOT_STARTED outcome that lets the bridge wait for another process, because this process is
-// shutting down or no longer serves the account.
+// retryElsewhereOutcome returns a NOT_STARTED outcome that lets the bridge wait for another process, because this
+// process is shutting down or no longer serves the account.
 func retryElsewhereOutcome(reason string) *linkv1.Outcome {
 	outcome := notStartedOutcome(reason)
 	outcome.Leaving = true
@@ -233,7 +234,7 @@ func (l *operationLedger) resume(e *ledgerEntry, s *linkv1.Start) {
 	l.scheduleSend(e)
 }
 
-// requestCancel asks the shell, at most once, to cancel a running operation.
+// requestCancel asks the host program, at most once, to cancel a running operation.
 func (l *operationLedger) requestCancel(e *ledgerEntry, reason string) {
 	if !e.canceled {
 		e.canceled, e.cancelReason = true, reason
@@ -268,8 +269,8 @@ func removeEntry(list []*ledgerEntry, e *ledgerEntry) []*ledgerEntry {
 	return list
 }
 
-// evict removes the oldest finished entry whose started field matches. It prefers entries that no bridge is waiting
-// for.
+// evict removes the oldest finished entry whose started field equals the argument. It prefers entries that no bridge is
+// waiting for.
 func (l *operationLedger) evict(started bool) {
 	var victim *ledgerEntry
 	for _, e := range l.finished {
@@ -362,7 +363,7 @@ func (l *operationLedger) finish(now time.Time, id string, outcome *linkv1.Outco
 		outcome = e.outcome
 	}
 	if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED && e.canceled {
-		outcome.Reason = e.cancelReason // the shell does not have the reason
+		outcome.Reason = e.cancelReason // the host program does not know why the operation was canceled
 	}
 	outcome.WaitedMs, outcome.RanMs = toMilliseconds(e.startedAt.Sub(e.arrivedAt)), toMilliseconds(now.Sub(e.startedAt))
 	l.runningCount--

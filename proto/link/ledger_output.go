@@ -7,8 +7,8 @@ import (
 // This file buffers operation output until the caller has received it, with a limit for each operation and a total
 // limit.
 
-// loseOutput discards output that can no longer be delivered in full. A read is canceled, and its caller may retry. A
-// mutation keeps running and reports only that it finished.
+// discardOutput drops output that can no longer be delivered in full. A read operation is canceled, and its caller may
+// retry. A mutation keeps running and reports only that it finished.
 func (l *operationLedger) discardOutput(e *ledgerEntry) {
 	const reason = "the agent discarded the output to free memory"
 	l.freeChunks(e)
@@ -96,8 +96,8 @@ func (l *operationLedger) appendOutput(id string, data []byte) {
 	l.scheduleSend(e)
 }
 
-// trimOutput frees the output that the caller has consumed, which is everything at least one window before the credit
-// limit.
+// trimOutput frees the output that the caller has consumed. The credit limit is at most one window ahead of the caller,
+// so all output before creditLimit-outputWindow has been consumed.
 func (l *operationLedger) trimOutput(e *ledgerEntry) {
 	if e.creditLimit < e.outputWindow {
 		return
@@ -119,8 +119,8 @@ func (l *operationLedger) scheduleSend(e *ledgerEntry) {
 	}
 }
 
-// canSendOutcome reports whether the entry's outcome is ready to send. A read whose output was lost sends its outcome
-// before it has stopped.
+// canSendOutcome reports whether the entry's outcome is ready to send. If the output of a read operation was discarded,
+// the outcome is sent without waiting for the operation to stop.
 func (l *operationLedger) canSendOutcome(e *ledgerEntry) bool {
 	return !e.outcomeSent && e.outcome != nil && e.sentOffset == e.endOffset && (e.state == entryFinished ||
 		!e.isMutation)

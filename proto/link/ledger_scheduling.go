@@ -55,8 +55,8 @@ func (l *operationLedger) canAdmit(account string) bool {
 	return l.cfg.Waiting > 0 && s.waiting < l.cfg.EachWaiting && (!full || s.waiting == 0)
 }
 
-// startWaiting starts waiting operations up to the limits. It picks the oldest operation of the account with the fewest
-// running.
+// startWaitingOperations starts waiting operations up to the limits. It picks the oldest operation of the account with
+// the fewest running.
 func (l *operationLedger) startWaitingOperations(now time.Time) {
 	usage := l.usageByAccount()
 	for {

@@ -15,7 +15,8 @@ type OperationsConfig struct {
 	// Window (4 MiB) limits the in-flight or unconsumed output of one operation.
 	Window int
 	// Grace (5 s) is how long after an operation's deadline a connected agent may still report the outcome. It is also
-	// how long the process that started a read has to reconnect before the read goes to another process.
+	// how long an interrupted read operation waits for its agent process to reconnect before it moves to another
+	// process.
 	Grace time.Duration
 	// Gone (30 s) is how long the process that started a mutation may be disconnected before the outcome is reported as
 	// unknown. It applies only if another process serves the account. Otherwise the operation waits until its deadline.
@@ -74,8 +75,8 @@ type openOperation struct {
 	// session is the session that the operation is assigned to. startSent is true once its Start frame was sent there.
 	session   *operationSession
 	startSent bool
-	// instance is the process that may have started the operation. firstStart is true if the last Start frame was the
-	// first one sent to that process. interruptedAt is when the operation last lost its session.
+	// agentInstance is the agent process that may have started the operation. wasFirstStart is true if the most recent
+	// Start frame was the first one sent to that process. interruptedAt is when the operation last lost its session.
 	agentInstance             string
 	wasFirstStart             bool
 	interruptedAt             time.Time
@@ -97,10 +98,11 @@ type operationSession struct {
 	streamOpen, draining bool
 	// openedAt is when the stream opened.
 	openedAt time.Time
-	// returnsOperations is true if the session is a relay that returns operations instead of forwarding them.
+	// relayStopped is true if the session is a relay through another bridge that has stopped forwarding operations (see
+	// Operations.Returned).
 	relayStopped bool
 	accounts     map[string]bool
-	// sendQueue holds the frames to send. load counts the operations assigned to the session.
+	// sendQueue holds the frames to send. operationCount counts the operations assigned to the session.
 	sendQueue      queue[queuedFrame]
 	operationCount int
 	// inReadyQueue is true while the session is in Operations.readySessions.
@@ -219,7 +221,7 @@ func (o *Operations) Ignores(session string, frame *linkv1.OperationUp) (late, f
 }
 
 // Received handles a frame from a session's operations stream. An error means that the agent violated the protocol, and
-// the shell must close the session.
+// the host program must close the session.
 func (o *Operations) Received(now time.Time, session string, frame *linkv1.OperationUp) error {
 	s := o.sessions[session]
 	if s == nil {
@@ -266,8 +268,8 @@ func (o *Operations) handleOutput(op *openOperation, out *linkv1.Output) error {
 	return nil
 }
 
-// handleOutcome finishes an operation. It reassigns the operation instead if the process did not start it, or lost the
-// result of a read before any output was delivered.
+// handleOutcome finishes an operation, except in two cases in which it tries to reassign the operation: the agent did
+// not start it, or the agent lost the result of a read before any output was delivered.
 func (o *Operations) handleOutcome(now time.Time, s *operationSession, op *openOperation, outcome *linkv1.Outcome) {
 	op.outcomeReceivedAt = now
 	switch state := outcome.GetState(); {
@@ -316,7 +318,7 @@ func (o *Operations) finish(op *openOperation, outcome *linkv1.Outcome, absent b
 	delete(o.byWireID, op.wireID)
 }
 
-// compact removes finished operations from operationList.
+// removeFinished removes finished operations from operationList.
 func (o *Operations) removeFinished() {
 	remaining := o.operationList[:0]
 	for _, op := range o.operationList {

@@ -74,8 +74,8 @@ func removeSession(index map[string][]*operationSession, key string, s *operatio
 	}
 }
 
-// Serve records that a session accepts operations for the account (NoteAccepted). A preferred session (NoteAttached,
-// NoteContinued) has priority.
+// Serve records that a session accepts operations for the account. Call it after NoteAccepted. Set preferred after
+// NoteAttached or NoteContinued, so that the session that caches the account is chosen first.
 func (o *Operations) Serve(now time.Time, session, account string, preferred bool) {
 	s := o.ensureSession(session)
 	s.accounts[account] = preferred
@@ -101,8 +101,8 @@ func (o *Operations) Drain(now time.Time, session string) {
 	}
 }
 
-// Returned records that a relay through another bridge did not forward an operation's Start frame and accepts no new
-// operations. The operation reverts to its previous state.
+// Returned records that a relay through another bridge did not forward an operation's Start frame. The operation
+// reverts to the state that it had before the frame was sent, and the relay gets no new operations.
 func (o *Operations) Returned(now time.Time, session, wireID string) {
 	s := o.sessions[session]
 	if s == nil {
@@ -235,9 +235,9 @@ func (o *Operations) pickSession(now time.Time, op *openOperation) *operationSes
 	return best
 }
 
-// pickResumeSession returns a session of the process that received the operation, preferably one that serves the
-// account. A process that has not declared the account within the grace period no longer serves it, but still has the
-// result, so it is queried by ID only (see fillStart).
+// pickResumeSession returns a session of the agent process that received the operation, preferably one that serves the
+// account. If the process has not declared the account within the grace period, it no longer serves the account but may
+// still have the result. Its session is then returned anyway, and fillStart sends it only the operation's ID.
 func (o *Operations) pickResumeSession(now time.Time, op *openOperation) (withdrawn *operationSession) {
 	sessions := o.sessionsByInstance[op.agentInstance]
 	for i := len(sessions) - 1; i >= 0; i-- {

@@ -24,7 +24,8 @@ type outbox struct {
 	index        map[itemKey]itemPosition
 	indexIsLarge bool
 	unackedSteps []sentStep
-	// unsentChanges and unsentBytes count only unsent changes. bytes and changes also include unacknowledged changes.
+	// unsentChanges and unsentBytes count only unsent changes. totalBytes and totalChanges also include unacknowledged
+	// changes.
 	unsentChanges, unsentBytes, totalBytes, totalChanges int
 	lastSetID                                            uint64
 }
@@ -55,7 +56,7 @@ type itemPosition struct {
 	index int
 }
 
-// sentStep is a step that was sent but not acknowledged. Only batches have sets.
+// sentStep is an inventory frame that was sent but not acknowledged. The sets field is nil unless the frame is a batch.
 type sentStep struct {
 	seq  uint64
 	sets []*changeSet
@@ -69,7 +70,7 @@ func (s *changeSet) largestItemSize() (size int) {
 	return size
 }
 
-// earliest returns the earlier of two times, ignoring a zero time.
+// earliestNonZero returns the earlier of two times, ignoring a zero time.
 func earliestNonZero(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -77,7 +78,7 @@ func earliestNonZero(a, b time.Time) time.Time {
 	return a
 }
 
-// put adds a change set that was read at readAt. The groups function returns the group of a key.
+// put adds a change set that was read at readAt. The groups function returns the row group of a key.
 func (o *outbox) put(changes []*linkv1.Change, readAt time.Time, groups func(itemKey) *groupSyncState) {
 	set, largest := changeSet{items: make([]outboxItem, 0, len(changes)), readAt: readAt}, 0
 	for _, c := range changes {
@@ -106,7 +107,8 @@ func (o *outbox) add(set *changeSet) {
 	}
 	target, total := o.findOverlap(set)
 	if target != nil && total-set.largestItemSize() > o.maxSetBytes {
-		// Insert a barrier: the existing unsent sets stay unchanged and are sent first.
+		// The merged set would be too large. Clearing the index acts as a barrier: the existing unsent sets stay
+		// unchanged and are sent before the new set.
 		clear(o.index)
 		target = nil
 	}
@@ -295,7 +297,7 @@ func (o *outbox) reset() {
 	*o = outbox{maxSetBytes: o.maxSetBytes}
 }
 
-// forEachItem calls f for each unsent or unacknowledged item of the group.
+// forEachItem calls f for each unsent or unacknowledged item of the row group.
 func (o *outbox) forEachItem(g *groupSyncState, f func(*outboxItem)) {
 	for _, step := range o.unackedSteps {
 		for _, set := range step.sets {

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// The bridge gives up on a group after maxIdenticalResyncs consecutive resyncs with the same digests, or after
-	// maxResyncs failed resyncs in total.
+	// The bridge stops resyncing a row group after maxIdenticalResyncs consecutive resyncs that end with the same
+	// mismatched digests, or after maxResyncs failed resyncs in total.
 	maxIdenticalResyncs = 2
 	maxResyncs          = 6
-	// maxChangedKeyBytes limits the tracked keys that change during a snapshot. Exceeding it invalidates the snapshot,
-	// which is then requested again.
+	// maxChangedKeyBytes limits the total size of the keys that change while a snapshot is being received. Exceeding
+	// the limit invalidates the snapshot, which is then requested again.
 	maxChangedKeyBytes = 16 << 20
 )
 
-// comparison is the bridge's comparison state for one group during one attach.
+// groupComparison is the bridge's comparison state for one row group during one attach.
 type groupComparison struct {
-	// hasPermit is true if the agent may send a snapshot, which uses one of the session's resync slots. The permit
-	// expires ResyncWait after lastActivityAt.
+	// hasResyncPermit is true if the agent may send a snapshot, which uses one of the session's resync slots. The
+	// permit expires ResyncWait after lastActivityAt.
 	hasResyncPermit bool
 	lastActivityAt  time.Time
-	// awaitingPermit is true while the group is queued for a permit. The permit is sent as the verdict for step
-	// digestSeq.
+	// awaitingPermit is true while the row group is queued for a resync permit. The bridge grants the permit by
+	// responding to the digest with sequence number digestSeq.
 	awaitingPermit bool
 	digestSeq      uint64
 	// resynced is true if a snapshot was completed since the last digest. identicalFailures and totalFailures count the
@@ -33,29 +33,32 @@ type groupComparison struct {
 	resynced                         bool
 	lastDigests                      [4]uint64
 	identicalFailures, totalFailures int
-	// inSync is true if the group was already reported as in sync, so that another match needs no Note.
+	// inSync is true if the row group was already reported as in sync. It prevents a repeated NoteAgreed event.
 	inSync bool
-	// recheckRequested is true if a caller of Bridge.Recheck is waiting for the comparison to finish.
+	// manualCheckPending is true if a comparison requested with Bridge.Recheck or Bridge.RequestComparison has not
+	// finished.
 	manualCheckPending bool
-	// predatesRecheck is true if the comparison in progress may have read its rows before the recheck was requested.
+	// predatesManualCheck is true if the comparison in progress may have read its rows before that request, and so
+	// cannot satisfy it.
 	predatesManualCheck bool
-	// settledDigest is the digest of the tables when the last comparison ended, whether or not it matched. It is nil if
-	// no comparison has ended since the agent last changed the group.
+	// lastComparedDigest is the digest of the stored rows when the last comparison ended, whether or not it matched. It
+	// is nil if no comparison has ended since the agent last changed the row group.
 	lastComparedDigest *Rows
 }
 
-// Rows is the digest of a group's rows in the tables.
+// Rows is the digest of a row group in the database: its item count and the XOR of its hashes.
 type Rows struct{ Count, Xor uint64 }
 
-// permitRequest is a group whose verdict is delayed until a resync slot is free.
+// resyncPermitRequest is an out-of-sync row group that is waiting for a free resync slot. The response to its digest is
+// delayed until then.
 type resyncPermitRequest struct {
 	acc   *bridgeAccount
 	epoch uint64
 	key   groupKey
 }
 
-// ensureComparison creates the comparison state of a group if necessary. It returns false if the key has no type or the
-// account has too many groups.
+// ensureComparison creates the comparison state of a row group if necessary. It returns false if the key has no type or
+// the account has too many groups.
 func (acc *bridgeAccount) ensureComparison(key groupKey) bool {
 	if acc.comparisons[key] != nil {
 		return true
@@ -70,7 +73,7 @@ func (acc *bridgeAccount) ensureComparison(key groupKey) bool {
 	return true
 }
 
-// compareDigest responds to a digest. A group that differs gets a permit to send its snapshot once a resync slot is
+// compareDigest responds to a digest. A row group that differs gets a permit to send its snapshot once a resync slot is
 // free.
 func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestResult) {
 	key := groupKeyOf(d.GetGroup())
@@ -124,11 +127,11 @@ func (b *Bridge) compareDigest(acc *bridgeAccount, d *linkv1.Digest, r DigestRes
 	}
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: verdict}})
 	if c.manualCheckPending {
-		b.sendCompareRequest(acc, key) // the agent ignored the request while it awaited the verdict
+		b.sendCompareRequest(acc, key) // the agent ignored the earlier request while it awaited this response
 	}
 }
 
-// sendCompareRequest asks the agent to compare a group.
+// sendCompareRequest asks the agent to compare a row group.
 func (b *Bridge) sendCompareRequest(acc *bridgeAccount, key groupKey) {
 	b.sendInventory(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: &linkv1.Want{
 		Account: acc.name,
@@ -137,7 +140,7 @@ func (b *Bridge) sendCompareRequest(acc *bridgeAccount, key groupKey) {
 	}}})
 }
 
-// receiveCompared records the agent's results of comparisons from before this session. Results from this session take
+// receiveSyncStatus records the agent's results of comparisons from before this session. Results from this session take
 // precedence.
 func (b *Bridge) receiveSyncStatus(f *linkv1.Compared) {
 	acc := b.accounts[f.GetAccount()]
@@ -162,8 +165,8 @@ func (b *Bridge) receiveSyncStatus(f *linkv1.Compared) {
 }
 
 // Recheck starts an immediate comparison of the account's rows of one type, and of the links from and to that type. An
-// empty typ selects all groups. Each comparison ends with NoteChecked, unless the account is detached first. Recheck
-// returns the groups, or nil if the account is not attached.
+// empty typ selects all row groups. Each comparison ends with NoteChecked, unless the account is detached first.
+// Recheck returns the groups, or nil if the account is not attached.
 func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.Group) {
 	b.advanceClock(now)
 	acc := b.accounts[account]
@@ -180,8 +183,9 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 	return groups
 }
 
-// requestRecheck requests a comparison that reads the rows after this call. A comparison in progress may have read them
-// earlier, and the agent ignores requests while it awaits a verdict, so the request is then repeated.
+// requestManualCheck requests a comparison that reads the rows after this call. A comparison that is already in
+// progress does not count, because it may have read the rows earlier. The agent ignores requests while it awaits the
+// response to a digest, so compareDigest repeats the request in that case.
 func (b *Bridge) requestManualCheck(acc *bridgeAccount, key groupKey) {
 	if c := acc.comparisons[key]; c != nil {
 		c.manualCheckPending = true
@@ -192,9 +196,8 @@ func (b *Bridge) requestManualCheck(acc *bridgeAccount, key groupKey) {
 	b.sendCompareRequest(acc, key)
 }
 
-// LastComparedDigest returns the digest of a group in the tables when its last comparison ended. It returns nil if no
-// comparison
-// has ended since the agent last changed the group.
+// LastComparedDigest returns the digest that a row group had in the database when its last comparison ended. It returns
+// nil if no comparison has ended since the agent last changed the group.
 func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
 	if acc := b.accounts[account]; acc != nil && acc.comparisons[groupKeyOf(g)] != nil {
 		return acc.comparisons[groupKeyOf(g)].lastComparedDigest
@@ -202,7 +205,7 @@ func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
 	return nil
 }
 
-// RequestComparison asks the agent to compare a group of an attached account, even if the group was never compared
+// RequestComparison asks the agent to compare a row group of an attached account, even if the group was never compared
 // before.
 func (b *Bridge) RequestComparison(now time.Time, account string, g *linkv1.Group) {
 	b.advanceClock(now)
@@ -240,7 +243,7 @@ func (b *Bridge) releasePermit(c *groupComparison) {
 	}
 }
 
-// grantPermits sends the verdicts for mismatched digests while resync slots are free.
+// grantPermits starts queued resyncs while slots are free, by sending the delayed responses to their digests.
 func (b *Bridge) grantPermits() {
 	for b.activeResyncs < b.cfg.Resyncs {
 		p, ok := b.permitQueue.pop()
@@ -271,9 +274,9 @@ func (b *Bridge) expirePermits(acc *bridgeAccount) {
 	}
 }
 
-// snapshot compares a group's pages, which arrive in key order, with its rows in the tables.
+// snapshotDiff compares a row group's pages, which arrive in key order, with its rows in the database.
 //
-// Rows that are missing from the pages are swept after the last page. Items that are missing from the tables, or
+// Rows that are missing from the pages are swept after the last page. Items that are missing from the database, or
 // differ, are requested immediately. Items that change between the first and the last page are neither swept nor
 // requested, because the change is newer than the loaded rows and possibly newer than the page.
 type snapshotDiff struct {
@@ -394,7 +397,7 @@ func (b *Bridge) handlePage(acc *bridgeAccount, s inventoryStep, page *linkv1.Pa
 	}
 }
 
-// comparePage requests the items that are missing from the tables or differ. After the last page, it sweeps the rows
+// comparePage requests the items that are missing from the database or differ. After the last page, it sweeps the rows
 // that are missing from the snapshot.
 func (b *Bridge) comparePage(acc *bridgeAccount, page *linkv1.Page) {
 	if wanted := acc.snapshot.diffPage(page); len(wanted) > 0 {
