@@ -42,27 +42,29 @@ const (
 )
 
 const (
-	azurePublic     = "https://login.microsoftonline.com"
-	azureGovernment = "https://login.microsoftonline.us"
-	azureChina      = "https://login.chinacloudapi.cn"
+	azurePublicAuthority     = "https://login.microsoftonline.com"
+	azureGovernmentAuthority = "https://login.microsoftonline.us"
+	azureChinaAuthority      = "https://login.chinacloudapi.cn"
 )
 
 // azureAuthorities maps the environment names of kubelogin v0.2.22 to login URLs (pkg/internal/token/options.go,
 // GetCloudConfiguration).
 var azureAuthorities = map[string]string{
-	"":                       azurePublic,
-	"azurecloud":             azurePublic,
-	"azurepublic":            azurePublic,
-	"azurepubliccloud":       azurePublic,
-	"azureusgovernment":      azureGovernment,
-	"azureusgovernmentcloud": azureGovernment,
-	"azurechinacloud":        azureChina,
+	"":                       azurePublicAuthority,
+	"azurecloud":             azurePublicAuthority,
+	"azurepublic":            azurePublicAuthority,
+	"azurepubliccloud":       azurePublicAuthority,
+	"azureusgovernment":      azureGovernmentAuthority,
+	"azureusgovernmentcloud": azureGovernmentAuthority,
+	"azurechinacloud":        azureChinaAuthority,
 }
 
 // principal is an application ID and its credentials, read from one set of variables.
-type principal struct{ id, secret, certificate string }
+type servicePrincipal struct{ clientID, secret, certificate string }
 
-func (p principal) isComplete() bool { return p.id != "" && (p.secret != "" || p.certificate != "") }
+func (p servicePrincipal) isComplete() bool {
+	return p.clientID != "" && (p.secret != "" || p.certificate != "")
+}
 
 // principalVariables are the sets of variables that specify a service principal, in order of precedence.
 var principalVariables = [][3]string{
@@ -98,11 +100,11 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 	a.Login = cmp.Or(read("AAD_LOGIN_METHOD"), a.Login)
 	if a.Terraform {
 		a.TenantID = cmp.Or(read("ARM_TENANT_ID"), a.TenantID)
-		a = a.withPrincipal(a.principals(process,
+		a = a.withPrincipal(a.candidatePrincipals(process,
 			[][3]string{{"ARM_CLIENT_ID", "ARM_CLIENT_SECRET", "ARM_CLIENT_CERTIFICATE_PATH"}}))
 	} else {
 		a.TenantID = cmp.Or(read("AZURE_TENANT_ID"), a.TenantID)
-		a = a.withPrincipal(a.principals(process, principalVariables))
+		a = a.withPrincipal(a.candidatePrincipals(process, principalVariables))
 	}
 	host := read("AZURE_AUTHORITY_HOST")
 	if a.Login == LoginWorkloadIdentity {
@@ -114,7 +116,8 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 	// kubelogin reads AZURE_AUTHORITY_HOST only for workload identities. Here it also sets a custom host for the other
 	// login methods. A standard host does not override Environment: in a pod with a workload identity, the variable
 	// names the pod's cloud, and the cluster may be in another cloud.
-	isStandardHost := slices.Contains([]string{azurePublic, azureGovernment, azureChina}, strings.TrimSuffix(host, "/"))
+	isStandardHost := slices.Contains([]string{azurePublicAuthority, azureGovernmentAuthority, azureChinaAuthority},
+		strings.TrimSuffix(host, "/"))
 	if a.Authority == "" && (!isStandardHost || a.Environment == "") {
 		a.Authority = host
 	}
@@ -123,7 +126,7 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 
 // principals returns the candidate principals in order of precedence: from the kubeconfig's variables, from the
 // process's variables, and from the arguments.
-func (a AKS) principals(process EnvLookup, variableSets [][3]string) []principal {
+func (a AKS) candidatePrincipals(process EnvLookup, variableSets [][3]string) []servicePrincipal {
 	variableSets = slices.Clone(variableSets)
 	slices.SortStableFunc(variableSets, func(x, y [3]string) int {
 		switch inX, inY := a.Variables.Has(x[:]...), a.Variables.Has(y[:]...); {
@@ -134,27 +137,27 @@ func (a AKS) principals(process EnvLookup, variableSets [][3]string) []principal
 		}
 		return 0
 	})
-	var all []principal
+	var all []servicePrincipal
 	for _, f := range variableSets {
-		all = append(all, principal{a.Variables.Lookup(process, f[0]), a.Variables.Lookup(process, f[1]),
+		all = append(all, servicePrincipal{a.Variables.Lookup(process, f[0]), a.Variables.Lookup(process, f[1]),
 			a.Variables.Lookup(process, f[2])})
 	}
-	return append(all, principal{a.ClientID, a.Secret, a.Certificate})
+	return append(all, servicePrincipal{a.ClientID, a.Secret, a.Certificate})
 }
 
 // withPrincipal selects the first principal that has both an ID and credentials. kubelogin resolves each value
 // separately, so in a pod with a workload identity it sends that AZURE_CLIENT_ID with the secret of another
 // application. withPrincipal merges values that way only if no principal is complete, or for other login methods.
-func (a AKS) withPrincipal(all []principal) AKS {
-	var chosen principal
-	if i := slices.IndexFunc(all, principal.isComplete); i >= 0 && a.Login == LoginServicePrincipal {
+func (a AKS) withPrincipal(all []servicePrincipal) AKS {
+	var chosen servicePrincipal
+	if i := slices.IndexFunc(all, servicePrincipal.isComplete); i >= 0 && a.Login == LoginServicePrincipal {
 		chosen = all[i]
 	} else {
 		for _, p := range all {
-			chosen = principal{cmp.Or(chosen.id, p.id), cmp.Or(chosen.secret, p.secret),
+			chosen = servicePrincipal{cmp.Or(chosen.clientID, p.clientID), cmp.Or(chosen.secret, p.secret),
 				cmp.Or(chosen.certificate, p.certificate)}
 		}
 	}
-	a.ClientID, a.Secret, a.Certificate = chosen.id, chosen.secret, chosen.certificate
+	a.ClientID, a.Secret, a.Certificate = chosen.clientID, chosen.secret, chosen.certificate
 	return a
 }

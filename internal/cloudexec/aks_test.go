@@ -5,11 +5,11 @@ import "testing"
 // kubelogin v0.2.22 reads AZURE_AUTHORITY_HOST only for workload identities (pkg/internal/token/options.go).
 func TestAKSResolve_PrefersKubeconfigCloudOverPodCloud(t *testing.T) {
 	for _, c := range []struct{ login, environment, host, want string }{
-		{LoginServicePrincipal, "AzureChinaCloud", azurePublic + "/", azureChina},
-		{LoginServicePrincipal, "AzureUSGovernment", "", azureGovernment},
+		{LoginServicePrincipal, "AzureChinaCloud", azurePublicAuthority + "/", azureChinaAuthority},
+		{LoginServicePrincipal, "AzureUSGovernment", "", azureGovernmentAuthority},
 		{LoginServicePrincipal, "AzureCloud", "https://login.example.com/", "https://login.example.com"},
-		{LoginWorkloadIdentity, "AzureChinaCloud", azurePublic + "/", azurePublic},
-		{LoginServicePrincipal, "", azureGovernment, azureGovernment},
+		{LoginWorkloadIdentity, "AzureChinaCloud", azurePublicAuthority + "/", azurePublicAuthority},
+		{LoginServicePrincipal, "", azureGovernmentAuthority, azureGovernmentAuthority},
 	} {
 		process := func(name string) string { return map[string]string{"AZURE_AUTHORITY_HOST": c.host}[name] }
 		if got, err := (AKS{Login: c.login, ServerID: "s", Environment: c.environment}).Resolve(process); err != nil ||

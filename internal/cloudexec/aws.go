@@ -26,7 +26,7 @@ var awsUnsupportedPrefixes = []string{"AWS_CONTAINER_", "AWS_ENDPOINT_URL", "AWS
 	"AWS_CREDENTIAL_FILE", "SSL_CERT_DIR"}
 
 // cliSessionName is the role session name that the AWS CLI uses (awscli/customizations/eks/get_token.py).
-const cliSessionName = "EKSGetTokenAuth"
+const awsCLISessionName = "EKSGetTokenAuth"
 
 // parseAWSCLI parses `aws eks get-token`.
 func parseAWSCLI(c Command, process EnvLookup) (Request, error) {
@@ -52,7 +52,7 @@ func parseAWSCLI(c Command, process EnvLookup) (Request, error) {
 	identity := AWS{Region: *region, Profile: *profile, Role: *role + *roleAlias, ExternalID: *externalID,
 		Environment: c.Environment}
 	if identity.Role != "" {
-		identity.SessionName = cliSessionName
+		identity.SessionName = awsCLISessionName
 	}
 	if *name+*id == "" {
 		return Request{}, missingClusterError("--cluster-name")

@@ -28,7 +28,7 @@ type Command struct {
 const SecretStoreSource = "a kubeconfig from a secret store"
 
 // program describes a supported exec plugin.
-type program struct {
+type execPlugin struct {
 	// usage is shown in errors about unsupported arguments.
 	usage string
 	// variables are the supported environment variables.
@@ -48,7 +48,7 @@ const (
 	urlValue
 )
 
-var programs = map[string]program{
+var supportedPlugins = map[string]execPlugin{
 	"aws":                    {"eks get-token --cluster-name NAME --region REGION", awsVariables, awsUnsupportedPrefixes, parseAWSCLI},
 	"aws-iam-authenticator":  {"token -i NAME", awsVariables, awsUnsupportedPrefixes, parseAWSAuthenticator},
 	"gke-gcloud-auth-plugin": {"no arguments", googleVariables, googleUnsupportedPrefixes, parseGKEPlugin},
@@ -64,7 +64,7 @@ var commonVariables = map[string]valueKind{
 
 // IsSupported reports whether the command is one of the supported exec plugins.
 func (c Command) IsSupported() bool {
-	_, ok := programs[c.programName()]
+	_, ok := supportedPlugins[c.programName()]
 	return ok
 }
 
@@ -76,7 +76,7 @@ func (c Command) programName() string { return filepath.Base(strings.TrimSuffix(
 // required.
 func (c Command) Parse(process EnvLookup) (Request, error) {
 	name := c.programName()
-	prog := programs[name]
+	prog := supportedPlugins[name]
 	err := c.validateEnv(prog)
 	var request Request
 	if err == nil {
@@ -102,7 +102,7 @@ type usageError string
 func (n usageError) Error() string { return string(n) }
 
 // validateEnv rejects variables that are unsupported or not allowed.
-func (c Command) validateEnv(prog program) error {
+func (c Command) validateEnv(prog execPlugin) error {
 	for _, name := range slices.Sorted(maps.Keys(c.Environment)) {
 		if c.Environment[name] == "" {
 			continue
@@ -115,14 +115,14 @@ func (c Command) validateEnv(prog program) error {
 			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			return usageError("variable " + name + " in exec.env is not supported")
 		}
-		if err := c.checkAllowed("variable "+name+" in exec.env", kind); err != nil {
+		if err := c.checkReferenceAllowed("variable "+name+" in exec.env", kind); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c Command) checkAllowed(what string, k valueKind) error {
+func (c Command) checkReferenceAllowed(what string, k valueKind) error {
 	if c.UntrustedSource == "" || k == plainValue {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (c Command) checkAllowed(what string, k valueKind) error {
 // flagSet mirrors the flag definitions of a program.
 type flagSet struct {
 	*pflag.FlagSet
-	kinds map[string]valueKind
+	valueKinds map[string]valueKind
 }
 
 func newFlagSet() flagSet {
@@ -144,7 +144,7 @@ func newFlagSet() flagSet {
 
 // stringFlag defines a flag that takes a value.
 func (a flagSet) stringFlag(name, short string, k valueKind) *string {
-	a.kinds[name] = k
+	a.valueKinds[name] = k
 	return a.StringP(name, short, "", "")
 }
 
@@ -194,7 +194,9 @@ func (a flagSet) parseCommand(c Command, positional ...string) error {
 		return usageError("these arguments are not supported")
 	}
 	var err error
-	a.Visit(func(f *pflag.Flag) { err = errors.Join(err, c.checkAllowed("argument --"+f.Name, a.kinds[f.Name])) })
+	a.Visit(func(f *pflag.Flag) {
+		err = errors.Join(err, c.checkReferenceAllowed("argument --"+f.Name, a.valueKinds[f.Name]))
+	})
 	return err
 }
 

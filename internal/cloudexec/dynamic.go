@@ -11,7 +11,7 @@ import (
 )
 
 // dynamicSource is the Command.UntrustedSource of a dynamic account's kubeconfig.
-const dynamicSource = "a dynamic account's kubeconfig"
+const dynamicAccountSource = "a dynamic account's kubeconfig"
 
 // UnsupportedHint explains how to fix a dynamic account whose kubeconfig has a command that agents do not support.
 const UnsupportedHint = "use a token or a certificate in the kubeconfig, or define the account in the agent configuration"
@@ -31,7 +31,7 @@ type TokenPolicy struct {
 // identity to their own server. Both bridges and agents call CheckDynamic, because an agent does not trust the bridge's
 // check.
 func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
-	policy, err := tokenPolicy(c)
+	policy, err := computeTokenPolicy(c)
 	if err != nil {
 		return TokenPolicy{}, fmt.Errorf("exec: %w; %s", err, UnsupportedHint)
 	}
@@ -40,22 +40,23 @@ func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
 
 // DynamicCommand returns the command of a dynamic account's kubeconfig.
 func DynamicCommand(e *kubeconfig.Exec) Command {
-	command := Command{Name: e.Command, Arguments: e.Args, Environment: Environment{}, UntrustedSource: dynamicSource}
+	command := Command{Name: e.Command, Arguments: e.Args, Environment: Environment{},
+		UntrustedSource: dynamicAccountSource}
 	for _, v := range e.Env {
 		command.Environment[v.Name] = v.Value
 	}
 	return command
 }
 
-func tokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
+func computeTokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 	command := DynamicCommand(c.User.Exec)
 	if !command.IsSupported() {
-		return TokenPolicy{}, errors.New(dynamicSource + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
+		return TokenPolicy{}, errors.New(dynamicAccountSource + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
 	}
 	// A proxy cannot see the token, but agents may connect only to the hosts that accounts.dynamic.servers allows.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
-			return TokenPolicy{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamicSource)
+			return TokenPolicy{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamicAccountSource)
 		}
 	}
 	request, err := command.Parse(nil)
@@ -73,7 +74,7 @@ func tokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 }
 
 // provider is the cloud provider that hosts the API servers for a command.
-type provider struct {
+type cloudProvider struct {
 	name string
 	// serverPattern matches host names that only the provider can own. Customers control other names in the same
 	// domains, such as function URLs (on.aws) and gateways (execute-api.REGION.api.aws).
@@ -84,18 +85,18 @@ type provider struct {
 
 var (
 	// https://docs.aws.amazon.com/eks/latest/userguide/cluster-endpoint.html
-	eksProvider = provider{"EKS", regexp.MustCompile(`^[a-z0-9.-]+\.([a-z0-9-]+\.eks\.amazonaws\.com(\.cn)?|` +
+	eksProvider = cloudProvider{"EKS", regexp.MustCompile(`^[a-z0-9.-]+\.([a-z0-9-]+\.eks\.amazonaws\.com(\.cn)?|` +
 		`eks-cluster\.[a-z0-9-]+\.api\.(aws|amazonwebservices\.com\.cn))$`),
 		"*.REGION.eks.amazonaws.com, *.eks-cluster.REGION.api.aws, or the equivalents in China"}
 	// https://learn.microsoft.com/en-us/azure/aks/outbound-rules-control-egress
-	aksProvider = provider{"AKS", regexp.MustCompile(`^[a-z0-9.-]+\.(azmk8s\.io|azmk8s\.us|` +
+	aksProvider = cloudProvider{"AKS", regexp.MustCompile(`^[a-z0-9.-]+\.(azmk8s\.io|azmk8s\.us|` +
 		`cx\.aks\.containerservice\.azure\.us|cx\.prod\.service\.azk8s\.cn)$`),
 		"*.azmk8s.io, or the equivalents in Azure Government and China"}
 	// https://cloud.google.com/kubernetes-engine/docs/concepts/network-isolation; other endpoints are IP addresses
-	gkeProvider = provider{"GKE", regexp.MustCompile(`^[a-z0-9.-]+\.gke\.goog$`), "*.gke.goog"}
+	gkeProvider = cloudProvider{"GKE", regexp.MustCompile(`^[a-z0-9.-]+\.gke\.goog$`), "*.gke.goog"}
 )
 
-func (r Request) provider() provider {
+func (r Request) provider() cloudProvider {
 	switch {
 	case r.EKS != nil:
 		return eksProvider

@@ -156,8 +156,8 @@ func (f *File) spellingHint(key string) string {
 	return ""
 }
 
-func findEntry(list []entry, kind, name string) (*entry, error) {
-	var found *entry
+func findEntry(list []namedEntry, kind, name string) (*namedEntry, error) {
+	var found *namedEntry
 	for i := range list {
 		switch {
 		case list[i].name != name:
@@ -178,7 +178,7 @@ func findEntry(list []entry, kind, name string) (*entry, error) {
 }
 
 // availableNames formats up to ten entry names for an error message.
-func availableNames(list []entry) string {
+func availableNames(list []namedEntry) string {
 	var names []string
 	for _, e := range list {
 		if len(names) == 10 {

@@ -40,7 +40,7 @@ func (d decoder) mappingKeys(n *yaml.Node) ([]yamltree.Key, error) {
 		previous := slices.IndexFunc(list, func(m yamltree.Key) bool { return m.Name.Value == k.Name.Value })
 		if previous >= 0 {
 			if list[previous].Value.Value != k.Value.Value {
-				d.file.addNote(list[previous].Name.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", onLine(k.Name.Line)))
+				d.file.addWarning(list[previous].Name.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", onLineSuffix(k.Name.Line)))
 			}
 			list = slices.Delete(list, previous, previous+1)
 		}
@@ -51,7 +51,7 @@ func (d decoder) mappingKeys(n *yaml.Node) ([]yamltree.Key, error) {
 
 var errNotMapping = errors.New("expected a mapping")
 
-func onLine(line int) string {
+func onLineSuffix(line int) string {
 	if line == 0 {
 		return ""
 	}
@@ -66,7 +66,7 @@ func (d decoder) decodeFields(n *yaml.Node, targets fieldTargets) error {
 	for _, m := range list {
 		target, known := targets[m.Name.Value]
 		if !known {
-			d.noteMisspelledKey(m, targets)
+			d.warnIfMisspelled(m, targets)
 			continue
 		}
 		if err := d.decodeValue(m.Value, target); err != nil {
@@ -87,11 +87,11 @@ func (l *lineError) Unwrap() error { return l.error }
 
 // noteMisspelledKey adds a note if an unknown key differs from a known key only in case, dashes or underscores. The key
 // is ignored, as in kubectl.
-func (d decoder) noteMisspelledKey(m yamltree.Key, targets fieldTargets) {
+func (d decoder) warnIfMisspelled(m yamltree.Key, targets fieldTargets) {
 	normalize := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
 	for key := range targets {
 		if normalize(key) == normalize(m.Name.Value) {
-			d.file.addNote(m.Name.Line, fmt.Sprintf("%q is ignored; the correct spelling is %s", m.Name.Value, key))
+			d.file.addWarning(m.Name.Line, fmt.Sprintf("%q is ignored; the correct spelling is %s", m.Name.Value, key))
 		}
 	}
 }
@@ -163,14 +163,14 @@ func (d decoder) decodeValue(n *yaml.Node, target any) error {
 }
 
 // entryListDecoder returns a decoder for a list of named entries, such as clusters or users.
-func (d decoder) entryListDecoder(target *[]entry, bodyKey string) func(*yaml.Node) error {
+func (d decoder) entryListDecoder(target *[]namedEntry, bodyKey string) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		if n.Kind != yaml.SequenceNode {
 			return errors.New("expected a list")
 		}
 		for _, item := range n.Content {
 			item = yamltree.Resolve(item)
-			e := entry{line: item.Line}
+			e := namedEntry{line: item.Line}
 			err := d.decodeFields(item, fieldTargets{"name": &e.name, bodyKey: func(n *yaml.Node) error {
 				e.body = n
 				return nil

@@ -32,11 +32,11 @@ type File struct {
 	// Notes are warnings about content that is ignored but was probably meant to take effect.
 	Notes []string
 
-	clusters, users, contexts []entry
+	clusters, users, contexts []namedEntry
 }
 
 // entry is a named cluster, user or context.
-type entry struct {
+type namedEntry struct {
 	name string
 	line int
 	body *yaml.Node
@@ -114,7 +114,7 @@ func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
 	}
 	var next yaml.Node
 	if documents.Decode(&next) == nil && len(next.Content) > 0 && !yamltree.IsNull(next.Content[0]) {
-		f.addNote(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
+		f.addWarning(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
 	}
 	return first, nil
 }
@@ -144,7 +144,7 @@ func clearLineNumbers(n *yaml.Node) {
 	}
 }
 
-func (f *File) addNote(line int, text string) { f.Notes = append(f.Notes, linePrefix(line)+text) }
+func (f *File) addWarning(line int, text string) { f.Notes = append(f.Notes, linePrefix(line)+text) }
 
 // linePrefix returns "line N: ", or "" if the line is unknown.
 func linePrefix(line int) string {
@@ -190,7 +190,7 @@ func syntaxError(text []byte, err error) error {
 // line.
 func findMissingSpace(text []byte) string {
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if match := missingSpacePattern.FindSubmatch(line); match != nil && knownKeys[string(match[1])] {
+		if match := missingSpacePattern.FindSubmatch(line); match != nil && kubeconfigKeys[string(match[1])] {
 			if bytes.HasSuffix(match[0], []byte("\u00A0")) {
 				return fmt.Sprintf("line %d: %q has a no-break space (U+00A0) after the colon; replace it with a regular space", i+1,
 					match[1])
@@ -202,7 +202,7 @@ func findMissingSpace(text []byte) string {
 }
 
 // knownKeys are the keys that findMissingSpace checks.
-var knownKeys = map[string]bool{
+var kubeconfigKeys = map[string]bool{
 	"apiVersion": true, "kind": true, "current-context": true, "clusters": true, "users": true, "contexts": true,
 	"cluster": true, "user": true, "context": true,
 	"name": true, "namespace": true, "server": true, "certificate-authority-data": true,

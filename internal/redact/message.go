@@ -16,7 +16,7 @@ const (
 	reasonUnreachable = "Unreachable"
 
 	// Warning replaces the warnings of an operation that succeeded.
-	Warning = "Warning " + omittedNotice
+	WarningMessage = "Warning " + omittedNotice
 )
 
 // fixedMessage is the allow list: it returns the only text that is stored for a failure with the given reason.
@@ -33,7 +33,7 @@ func fixedMessage(reason string) string {
 }
 
 // Failure returns the message to store for a failure of an operation that may touch a Secret.
-func Failure(f *linkv1.Failure) string {
+func FailureMessage(f *linkv1.Failure) string {
 	switch f.GetCause() {
 	case linkv1.Failure_CAUSE_UNKNOWN_KIND:
 		return fixedMessage(reasonUnknownKind)
@@ -45,24 +45,24 @@ func Failure(f *linkv1.Failure) string {
 }
 
 // StoredReason redacts the reason in a history row of an operation that may have touched a Secret.
-func StoredReason(outcome, reason string) string {
+func HistoryReason(outcome, reason string) string {
 	// The reasons of these outcomes are written by the bridge or the agent and never quote the cluster.
 	safeOutcomes := []string{"absent", "caller gone", "cancelled", "not_started", "refused", "result_lost", "unknown"}
 	switch {
 	case reason == "" || slices.Contains(safeOutcomes, outcome):
 		return reason
 	case outcome == "succeeded":
-		return Warning
+		return WarningMessage
 	}
 	status, _, _ := strings.Cut(reason, " ")
 	return fixedMessage(status)
 }
 
 // unconfirmedMessage replaces a member's problem that is not recognized, which includes an unknown result.
-const unconfirmedMessage = "Failed or unknown result, check the resource " + omittedNotice
+const unknownResultMessage = "Failed or unknown result, check the resource " + omittedNotice
 
 // StoredProblem redacts a member's problem in the journal of a group change that may have touched a Secret.
-func StoredProblem(problem string) string {
+func MemberError(problem string) string {
 	status, _, _ := strings.Cut(problem, " ")
 	if problem == "" || problem == fixedMessage(status) {
 		return problem
@@ -71,12 +71,12 @@ func StoredProblem(problem string) string {
 		status, _, _ = strings.Cut(rest, ")")
 		return fixedMessage(status)
 	}
-	return unconfirmedMessage
+	return unknownResultMessage
 }
 
 // Summary redacts the error of a group change that may have touched a Secret. The first line is the bridge's own and
 // says how many clusters have the change. The lines after it quote the members.
-func Summary(message string) string {
+func GroupChangeError(message string) string {
 	if first, _, more := strings.Cut(message, "\n"); more {
 		return first + "\n  " + omittedNotice
 	}

@@ -99,7 +99,7 @@ func TestFailure_SurvivesRedactionOnRead(t *testing.T) {
 		"UnknownKind": {Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: "hunter2"},
 	} {
 		want += " " + omittedNotice
-		if got := Failure(f); got != want || StoredReason("failed", got) != want || StoredProblem(got) != want {
+		if got := FailureMessage(f); got != want || HistoryReason("failed", got) != want || MemberError(got) != want {
 			t.Errorf("Failure(%v) = %q, want %q before and after a read", f, got, want)
 		}
 	}
@@ -107,16 +107,16 @@ func TestFailure_SurvivesRedactionOnRead(t *testing.T) {
 
 func FuzzStoredText_IsFixedAndIdempotent(f *testing.F) {
 	for _, seed := range []string{
-		"", " ", "Invalid ", "Error from server (", "Error from server (Invalid): ", Warning,
+		"", " ", "Invalid ", "Error from server (", "Error from server (Invalid): ", WarningMessage,
 	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, prefix string) {
 		for name, redact := range map[string]func(string) string{
-			"failed":    func(text string) string { return StoredReason("failed", text) },
-			"succeeded": func(text string) string { return StoredReason("succeeded", text) },
-			"problem":   StoredProblem,
-			"summary":   func(text string) string { return Summary("stopped:\n" + text) },
+			"failed":    func(text string) string { return HistoryReason("failed", text) },
+			"succeeded": func(text string) string { return HistoryReason("succeeded", text) },
+			"problem":   MemberError,
+			"summary":   func(text string) string { return GroupChangeError("stopped:\n" + text) },
 		} {
 			got := redact(prefix + "hunter2")
 			if got == "" || strings.Contains(got, "hunter2") || redact(got) != got {

@@ -14,7 +14,7 @@ import (
 )
 
 // secretKindField also matches a Secret that is embedded in another resource, such as a template.
-var secretKindField = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
+var secretKindPattern = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
 
 // MayTouchSecret reports whether op may read or write a Secret. It returns true if the kind cannot be determined.
 func MayTouchSecret(op *linkv1.Operation) bool {
@@ -28,7 +28,7 @@ func MayTouchSecret(op *linkv1.Operation) bool {
 	case *linkv1.Operation_Replace:
 		return manifestsMayHoldSecret(o.Replace.GetManifests())
 	case *linkv1.Operation_Patch:
-		return mayNameSecret(o.Patch.GetKind()) || secretKindField.Match(o.Patch.GetPatch())
+		return mayNameSecret(o.Patch.GetKind()) || secretKindPattern.Match(o.Patch.GetPatch())
 	case *linkv1.Operation_Get:
 		return mayNameSecret(o.Get.GetKind())
 	case *linkv1.Operation_List:
@@ -80,7 +80,7 @@ func mayNameSecret(text string) bool {
 
 // manifestsMayHoldSecret splits and decodes documents with the decoder that the agent uses, so both see the same kinds.
 func manifestsMayHoldSecret(manifests []byte) bool {
-	if secretKindField.Match(manifests) {
+	if secretKindPattern.Match(manifests) {
 		return true
 	}
 	const sniffBytes = 4096

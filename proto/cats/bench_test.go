@@ -35,7 +35,7 @@ func BenchmarkBody(b *testing.B) {
 	inv, pod := NewInventory("account", Options{}), newTypicalPod(b, 1)
 	b.ReportAllocs()
 	for b.Loop() {
-		o, err := inv.parse(pod)
+		o, err := inv.parseObject(pod)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -90,8 +90,8 @@ func BenchmarkPodComesAndGoes(b *testing.B) {
 }
 
 func BenchmarkLinkID(b *testing.B) {
-	from := Key{replicaSet, "shop-production", "checkout-service-7c9d8b6f5d"}
-	to := Key{pod, "shop-production", "checkout-service-7c9d8b6f5d-x7x9z"}
+	from := Key{typeReplicaSet, "shop-production", "checkout-service-7c9d8b6f5d"}
+	to := Key{typePod, "shop-production", "checkout-service-7c9d8b6f5d-x7x9z"}
 	var h linkHasher
 	h.reset("account")
 	b.ReportAllocs()
@@ -179,8 +179,8 @@ func TestInventory_UsesLittleMemoryPerPod(t *testing.T) {
 
 func TestInventory_DeletesManyPodsAtOnce(t *testing.T) {
 	inv := newFilledInventory(t, 20_000)
-	inv.Begin(pod)
-	changes := inv.End(pod)
+	inv.Begin(typePod)
+	changes := inv.End(typePod)
 	rows := 0
 	for _, c := range changes {
 		if c.Kind == DeleteRow {

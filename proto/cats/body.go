@@ -11,7 +11,7 @@ import (
 // Secret data. The result is valid until the next call.
 func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	e := &inv.encoder
-	e.out, e.keys, e.depth = e.out[:0], e.keys[:0], 0
+	e.out, e.keyStack, e.depth = e.out[:0], e.keyStack[:0], 0
 	e.out = append(e.out, `{"attributes":{"apiVersion":`...)
 	e.writeString(strings.ToLower(o.apiVersion))
 	e.out = append(e.out, `,"fullResourceName":`...)
@@ -22,7 +22,7 @@ func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	e.writeString(string(o.key.Type))
 	e.out = append(e.out, `,"manifest":`...)
 	manifest := inManifest
-	if o.key.Type == secret {
+	if o.key.Type == typeSecret {
 		manifest = inSecret
 	}
 	if err := e.writeObject(o.raw, manifest); err != nil {
@@ -38,7 +38,7 @@ func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	e.writeID(inv.account, o.key)
 	e.out = append(e.out, `,"relationships":`...)
 	inv.relatedKeys = append(inv.relatedKeys[:0], o.owners...)
-	for _, k := range []Key{o.involved, o.app, o.cluster} {
+	for _, k := range []Key{o.involvedObject, o.app, o.cluster} {
 		if k.Type != "" {
 			inv.relatedKeys = append(inv.relatedKeys, k)
 		}
@@ -50,7 +50,7 @@ func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 
 // logicalBody encodes the row of an application or cluster. It omits the expiry time that Clouddriver adds, which is
 // never read and would change the row on every poll.
-func logicalBody(account string, k Key) []byte {
+func encodeLogicalBody(account string, k Key) []byte {
 	e := &encoder{out: make([]byte, 0, 256)}
 	e.out = append(e.out, `{"attributes":{"name":`...)
 	e.writeString(k.Name)
@@ -123,7 +123,7 @@ func (e *encoder) writeRelationships(account string, keys []Key) {
 		return strings.Compare(a.Name, b.Name)
 	})
 	e.out = append(e.out, '{')
-	sticky := []Type{pod, service}
+	sticky := []Type{typePod, typeService}
 	first := true
 	writeType := func(t Type, keys []Key) {
 		if !first {

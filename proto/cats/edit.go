@@ -9,9 +9,9 @@ import (
 // first modification, for comparison with the final state.
 type changeTracker struct {
 	hasher          linkHasher
-	rows            map[*record]rowState
-	links           map[recordPair]bool
-	bodies          map[*record][]byte
+	rowsBefore      map[*record]rowState
+	linksBefore     map[recordPair]bool
+	newBodies       map[*record][]byte
 	pruneCandidates []*record // records that may no longer be needed
 }
 
@@ -21,22 +21,22 @@ type rowState struct {
 }
 
 func newChangeTracker(account string) changeTracker {
-	e := changeTracker{rows: make(map[*record]rowState), links: make(map[recordPair]bool),
-		bodies: make(map[*record][]byte)}
+	e := changeTracker{rowsBefore: make(map[*record]rowState), linksBefore: make(map[recordPair]bool),
+		newBodies: make(map[*record][]byte)}
 	e.hasher.reset(account)
 	return e
 }
 
 func (e *changeTracker) trackRow(r *record) {
-	if _, ok := e.rows[r]; !ok {
-		e.rows[r] = rowState{r.hash, r.written}
+	if _, ok := e.rowsBefore[r]; !ok {
+		e.rowsBefore[r] = rowState{r.hash, r.hasRow}
 	}
 }
 
 func (e *changeTracker) trackLink(from, to *record) {
 	p := recordPair{from, to}
-	if _, ok := e.links[p]; !ok {
-		e.links[p] = shouldLink(from, to)
+	if _, ok := e.linksBefore[p]; !ok {
+		e.linksBefore[p] = shouldLink(from, to)
 	}
 }
 
@@ -63,8 +63,8 @@ func (inv *Inventory) syncEdges(r *record, o *object) {
 	for _, k := range o.owners {
 		desired = append(desired, desiredEdge{inv.ensureRecord(k), edgeOwner})
 	}
-	if o.involved.Type != "" {
-		desired = append(desired, desiredEdge{inv.ensureRecord(o.involved), edgeInvolved})
+	if o.involvedObject.Type != "" {
+		desired = append(desired, desiredEdge{inv.ensureRecord(o.involvedObject), edgeInvolvedObject})
 	}
 	if o.app.Type != "" {
 		desired = append(desired, desiredEdge{inv.ensureRecord(o.app), edgeApp})
@@ -73,19 +73,19 @@ func (inv *Inventory) syncEdges(r *record, o *object) {
 		desired = append(desired, desiredEdge{inv.ensureRecord(o.cluster), edgeCluster})
 	}
 	for _, name := range o.services {
-		desired = append(desired, desiredEdge{inv.ensureRecord(Key{service, o.key.Scope, name}), edgeService})
+		desired = append(desired, desiredEdge{inv.ensureRecord(Key{typeService, o.key.Scope, name}), edgeService})
 	}
 	inv.desiredEdges = desired
 	for e := r.outEdges; e != nil; {
 		next := e.nextOut
 		if e.kind != edgeSelector && !slices.Contains(desired, desiredEdge{e.to, e.kind}) {
-			inv.disconnect(e)
+			inv.disconnectEdge(e)
 		}
 		e = next
 	}
 	for _, s := range desired {
 		if !r.hasEdge(s) {
-			inv.connect(r, s.to, s.kind)
+			inv.connectRecords(r, s.to, s.kind)
 		}
 	}
 }
@@ -99,18 +99,18 @@ func (r *record) hasEdge(s desiredEdge) bool {
 	return false
 }
 
-func (inv *Inventory) connect(from, to *record, kind edgeKind) {
+func (inv *Inventory) connectRecords(from, to *record, kind edgeKind) {
 	inv.tracker.trackEdge(from, to, kind)
 	from.addEdge(to, kind)
-	if kind.isMembership() && from.written {
+	if kind.isMembership() && from.hasRow {
 		inv.adjustMemberCount(from, to, 1)
 	}
 }
 
-func (inv *Inventory) disconnect(e *edge) {
+func (inv *Inventory) disconnectEdge(e *edge) {
 	from, to := e.from, e.to
 	inv.tracker.trackEdge(from, to, e.kind)
-	if e.kind.isMembership() && from.written {
+	if e.kind.isMembership() && from.hasRow {
 		inv.adjustMemberCount(from, to, -1)
 	}
 	from.removeEdge(e)
@@ -122,7 +122,7 @@ func (inv *Inventory) disconnect(e *edge) {
 // adjustMemberCount adds n to the member count of an application or cluster. As in Clouddriver's built-in provider,
 // custom resources do not count as members.
 func (inv *Inventory) adjustMemberCount(member, group *record, n int32) {
-	if !member.table.isCore {
+	if !member.table.cachedByCoreAgent {
 		return
 	}
 	group.memberCount += n
@@ -137,12 +137,12 @@ func (inv *Inventory) setPresent(r *record, present bool) {
 	inv.tracker.trackRow(r)
 	r.present = present
 	if present {
-		r.table.family.add(r)
+		r.table.foldedTables.add(r)
 		inv.refreshCollisions(r)
 		inv.refreshWritten(r)
 		return
 	}
-	collisions := r.table.family.remove(r)
+	collisions := r.table.foldedTables.remove(r)
 	inv.refreshWritten(r)
 	for _, o := range collisions {
 		inv.refreshWritten(o)
@@ -151,15 +151,15 @@ func (inv *Inventory) setPresent(r *record, present bool) {
 
 // refreshCollisions recomputes which of the records whose IDs collide with r is written.
 func (inv *Inventory) refreshCollisions(r *record) {
-	for _, o := range r.table.family.collisions(r) {
+	for _, o := range r.table.foldedTables.collisions(r) {
 		inv.refreshWritten(o)
 	}
 }
 
 // refreshWritten recomputes whether a record's row is written, and updates its links and member counts.
 func (inv *Inventory) refreshWritten(r *record) {
-	written := r.present && !r.idTooLong && r.table.family.isFirstCollision(r)
-	if written == r.written {
+	written := r.present && !r.idTooLong && r.table.foldedTables.sortsFirstAmongCollisions(r)
+	if written == r.hasRow {
 		return
 	}
 	inv.tracker.trackRow(r)
@@ -169,7 +169,7 @@ func (inv *Inventory) refreshWritten(r *record) {
 	for e := r.inEdges; e != nil; e = e.nextIn {
 		inv.tracker.trackEdge(e.from, r, e.kind)
 	}
-	r.written = written
+	r.hasRow = written
 	n := int32(1)
 	if !written {
 		n = -1
@@ -186,7 +186,7 @@ func (inv *Inventory) refreshWritten(r *record) {
 func (inv *Inventory) collectChanges() []Change {
 	e := &inv.tracker
 	var changes []Change
-	for r, before := range e.rows {
+	for r, before := range e.rowsBefore {
 		changes = inv.appendRowChange(changes, r, before)
 	}
 	slices.SortFunc(changes, func(a, b Change) int {
@@ -200,7 +200,7 @@ func (inv *Inventory) collectChanges() []Change {
 		inv.pruneRecord(e.pruneCandidates[i])
 	}
 	e.pruneCandidates = e.pruneCandidates[:0]
-	e.rows, e.links, e.bodies = resetMap(e.rows), resetMap(e.links), resetMap(e.bodies)
+	e.rowsBefore, e.linksBefore, e.newBodies = resetMap(e.rowsBefore), resetMap(e.linksBefore), resetMap(e.newBodies)
 	return changes
 }
 
@@ -214,14 +214,14 @@ func resetMap[K comparable, V any](m map[K]V) map[K]V {
 }
 
 func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowState) []Change {
-	rows := &r.table.rows
+	rows := &r.table.rowDigest
 	if before.written {
 		rows.remove(before.hash)
 	}
-	if r.written {
+	if r.hasRow {
 		rows.add(r.hash)
 	}
-	if !r.written {
+	if !r.hasRow {
 		delete(inv.missingBodies, r)
 		if before.written {
 			changes = append(changes, Change{Kind: DeleteRow, Key: r.key()})
@@ -229,9 +229,9 @@ func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowSta
 		return changes
 	}
 	if !before.written && r.table.cursor != nil {
-		r.table.cursor.added = append(r.table.cursor.added, r)
+		r.table.cursor.unsortedRecords = append(r.table.cursor.unsortedRecords, r)
 	}
-	body := inv.tracker.bodies[r]
+	body := inv.tracker.newBodies[r]
 	if body == nil && !before.written {
 		body = inv.storedBody(r)
 		if body == nil {
@@ -251,7 +251,7 @@ func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowSta
 // that were held back by an ID collision.
 func (inv *Inventory) storedBody(r *record) []byte {
 	if r.table.typ.isLogical() {
-		return logicalBody(inv.account, r.key())
+		return encodeLogicalBody(inv.account, r.key())
 	}
 	if r.extra != nil {
 		return r.extra.body
@@ -260,44 +260,44 @@ func (inv *Inventory) storedBody(r *record) []byte {
 }
 
 func (inv *Inventory) appendLinkChanges(changes []Change) []Change {
-	type identified struct {
+	type hashedChange struct {
 		sum    linkHash
 		change Change
 	}
-	var found []identified
-	for p, before := range inv.tracker.links {
+	var found []hashedChange
+	for p, before := range inv.tracker.linksBefore {
 		after := shouldLink(p.from, p.to)
 		if after == before {
 			continue
 		}
 		link := Link{p.from.key(), p.to.key()}
 		sum := inv.tracker.hasher.sum(link.From, link.To)
-		group := inv.linkGroup(p)
+		group := inv.ensureLinkGroup(p)
 		kind := PutLink
 		if after {
-			group.links.add(sum.digest())
+			group.linkDigest.add(sum.digest())
 			if group.cursor != nil {
-				group.cursor.added = append(group.cursor.added, linkItem{sum, p})
+				group.cursor.unsortedLinks = append(group.cursor.unsortedLinks, hashedLink{sum, p})
 			}
 		} else {
 			kind = DeleteLink
-			group.links.remove(sum.digest())
+			group.linkDigest.remove(sum.digest())
 		}
-		found = append(found, identified{sum, Change{Kind: kind, Link: link}})
+		found = append(found, hashedChange{sum, Change{Kind: kind, Link: link}})
 	}
-	slices.SortFunc(found, func(a, b identified) int { return bytes.Compare(a.sum[:], b.sum[:]) })
+	slices.SortFunc(found, func(a, b hashedChange) int { return bytes.Compare(a.sum[:], b.sum[:]) })
 	for _, f := range found {
 		changes = append(changes, f.change)
 	}
 	return changes
 }
 
-func (inv *Inventory) linkGroup(p recordPair) *linkGroup {
+func (inv *Inventory) ensureLinkGroup(p recordPair) *linkGroup {
 	g := Group{p.from.table.typ, p.to.table.typ}
-	group := inv.links[g]
+	group := inv.linkGroups[g]
 	if group == nil {
 		group = &linkGroup{}
-		inv.links[g] = group
+		inv.linkGroups[g] = group
 	}
 	return group
 }
@@ -317,17 +317,17 @@ func (inv *Inventory) pruneRecord(r *record) {
 	delete(r.table.records, r.path)
 }
 
-func (r *record) ensureExtra() *recordExtra {
+func (r *record) ensureExtra() *optionalRecordFields {
 	if r.extra == nil {
-		r.extra = &recordExtra{}
+		r.extra = &optionalRecordFields{}
 	}
 	return r.extra
 }
 
 // writtenRecord returns the written record among those that collide with r, or r if none is written.
-func (f *tableFamily) writtenRecord(r *record) *record {
+func (f *caseFoldedTables) writtenRecord(r *record) *record {
 	for _, o := range f.collisions(r) {
-		if o.written {
+		if o.hasRow {
 			return o
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // tableFamily is a set of tables whose types differ only in case. MySQL cannot distinguish their IDs, so their rows can
 // collide.
-type tableFamily struct {
+type caseFoldedTables struct {
 	tables []*table
 	// byFoldedPath indexes records by folded path. It holds only the paths that may have a collision.
 	byFoldedPath map[string][]*record
@@ -61,7 +61,7 @@ func isCanonicalPath(path string) bool {
 }
 
 // add registers a record that became present, indexing it if its ID may collide.
-func (f *tableFamily) add(r *record) {
+func (f *caseFoldedTables) add(r *record) {
 	if !r.inFoldIndex && len(f.tables) == 1 && isCanonicalPath(r.path) {
 		if len(f.byFoldedPath) == 0 || f.byFoldedPath[r.path] == nil {
 			return
@@ -70,7 +70,7 @@ func (f *tableFamily) add(r *record) {
 	f.addToIndex(r)
 }
 
-func (f *tableFamily) addToIndex(r *record) {
+func (f *caseFoldedTables) addToIndex(r *record) {
 	folded := Fold(r.entryKey())
 	r.inFoldIndex = true
 	collisions := f.byFoldedPath[folded]
@@ -90,7 +90,7 @@ func (f *tableFamily) addToIndex(r *record) {
 }
 
 // remove unregisters a record that is no longer present, and returns the records that collided with it.
-func (f *tableFamily) remove(r *record) []*record {
+func (f *caseFoldedTables) remove(r *record) []*record {
 	if !r.inFoldIndex {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (f *tableFamily) remove(r *record) []*record {
 
 // collisions returns all present records whose IDs collide with that of r, including r. It returns nil if r is not
 // indexed.
-func (f *tableFamily) collisions(r *record) []*record {
+func (f *caseFoldedTables) collisions(r *record) []*record {
 	if !r.inFoldIndex {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (f *tableFamily) collisions(r *record) []*record {
 }
 
 // isFirstCollision reports whether r sorts first, in byte order, among the records that collide with it.
-func (f *tableFamily) isFirstCollision(r *record) bool {
+func (f *caseFoldedTables) sortsFirstAmongCollisions(r *record) bool {
 	for _, o := range f.collisions(r) {
 		if o != r && compareIDs(o, r) < 0 {
 			return false

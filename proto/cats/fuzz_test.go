@@ -70,7 +70,7 @@ func checkKey(t *testing.T, account string, key Key) {
 	if limited, err := key.ID(account); err == nil && (limited != id || utf8.RuneCountInString(id) > MaximumIDLength) {
 		t.Errorf("ID = %q, want %q", limited, id)
 	}
-	if link := (Link{key, parsed}).ID(account); len(link) != 26 || strings.Trim(link, base32Hex) != "" {
+	if link := (Link{key, parsed}).ID(account); len(link) != 26 || strings.Trim(link, base32HexDigits) != "" {
 		t.Errorf("id of a link is %q", link)
 	}
 }
@@ -108,7 +108,7 @@ func FuzzMoniker(f *testing.F) {
 		f.Add(seed[0], seed[1], seed[2])
 	}
 	f.Fuzz(func(t *testing.T, name, application, sequence string) {
-		m := monikerOf(replicaSet, name, map[string]any{
+		m := monikerOf(typeReplicaSet, name, map[string]any{
 			annotationApplication: application, annotationSequence: sequence, annotationIgnore: sequence,
 		})
 		if m.cluster.ok && m.cluster.value != name && !m.app.ok && application == "" {
@@ -224,7 +224,7 @@ func checkBody(t *testing.T, key Key, object map[string]any, text []byte) {
 		metadata["managedFields"] != nil {
 		t.Errorf("metadata is %v", metadata)
 	}
-	if key.Type == secret &&
+	if key.Type == typeSecret &&
 		(body.Attributes.Manifest["data"] != nil || body.Attributes.Manifest["stringData"] != nil) {
 		t.Error("a secret's data is in its body")
 	}

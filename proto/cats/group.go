@@ -12,11 +12,11 @@ import (
 func (inv *Inventory) Groups() []Group {
 	var groups []Group
 	for t, table := range inv.tables {
-		if table.watched || table.rows.count > 0 {
+		if table.watched || table.rowDigest.count > 0 {
 			groups = append(groups, Group{Type: t})
 		}
 	}
-	for g := range inv.links {
+	for g := range inv.linkGroups {
 		groups = append(groups, g)
 	}
 	slices.SortFunc(groups, func(a, b Group) int {
@@ -32,19 +32,19 @@ func (inv *Inventory) Groups() []Group {
 // body's SHA-256, and a link's hash is the last 60 bits of its ID.
 func (inv *Inventory) Digest(g Group) (count, xor uint64) {
 	if g.RelType != "" {
-		group := inv.links[g]
+		group := inv.linkGroups[g]
 		if group == nil {
 			return 0, 0
 		}
 		group.cursor = nil
-		return group.links.count, group.links.xor
+		return group.linkDigest.count, group.linkDigest.xor
 	}
 	table := inv.tables[g.Type]
 	if table == nil {
 		return 0, 0
 	}
 	table.cursor = nil
-	return table.rows.count, table.rows.xor
+	return table.rowDigest.count, table.rowDigest.xor
 }
 
 // Page returns up to limit items of a group whose keys sort after the given key, in key order. Pass "" for the first
@@ -68,7 +68,7 @@ func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 	}
 	var entries []Entry
 	for ; i < len(list) && len(entries) < limit; i++ {
-		if r := list[i]; r.written {
+		if r := list[i]; r.hasRow {
 			entries = append(entries, Entry{r.entryKey(), r.hash})
 		}
 	}
@@ -79,59 +79,61 @@ func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 }
 
 // rowCursor holds a table's records in key order while its pages are read.
-type rowCursor struct{ list, added []*record }
+type rowCursor struct{ sortedRecords, unsortedRecords []*record }
 
 func newRowCursor(t *table) *rowCursor {
 	c := &rowCursor{}
 	for _, r := range t.records {
-		if r.written {
-			c.added = append(c.added, r)
+		if r.hasRow {
+			c.unsortedRecords = append(c.unsortedRecords, r)
 		}
 	}
 	return c
 }
 
 func (c *rowCursor) sorted() []*record {
-	if len(c.added) > 0 {
-		c.list = append(c.list, c.added...)
-		c.added = nil
-		slices.SortFunc(c.list, func(a, b *record) int { return strings.Compare(a.entryKey(), b.entryKey()) })
-		c.list = slices.Compact(c.list)
+	if len(c.unsortedRecords) > 0 {
+		c.sortedRecords = append(c.sortedRecords, c.unsortedRecords...)
+		c.unsortedRecords = nil
+		slices.SortFunc(c.sortedRecords, func(a, b *record) int { return strings.Compare(a.entryKey(), b.entryKey()) })
+		c.sortedRecords = slices.Compact(c.sortedRecords)
 	}
-	return c.list
+	return c.sortedRecords
 }
 
-type linkItem struct {
+type hashedLink struct {
 	sum  linkHash
 	pair recordPair
 }
 
 // linkCursor holds a group's links in ID order while its pages are read and missing links are sent.
-type linkCursor struct{ list, added []linkItem }
+type linkCursor struct{ sortedLinks, unsortedLinks []hashedLink }
 
-func (c *linkCursor) sorted() []linkItem {
-	if len(c.added) > 0 {
-		c.list = append(c.list, c.added...)
-		c.added = nil
-		slices.SortFunc(c.list, func(a, b linkItem) int { return bytes.Compare(a.sum[:], b.sum[:]) })
-		c.list = slices.CompactFunc(c.list, func(a, b linkItem) bool { return a.sum == b.sum && a.pair == b.pair })
+func (c *linkCursor) sorted() []hashedLink {
+	if len(c.unsortedLinks) > 0 {
+		c.sortedLinks = append(c.sortedLinks, c.unsortedLinks...)
+		c.unsortedLinks = nil
+		slices.SortFunc(c.sortedLinks, func(a, b hashedLink) int { return bytes.Compare(a.sum[:], b.sum[:]) })
+		c.sortedLinks = slices.CompactFunc(c.sortedLinks, func(a, b hashedLink) bool {
+			return a.sum == b.sum && a.pair == b.pair
+		})
 	}
-	return c.list
+	return c.sortedLinks
 }
 
-func (inv *Inventory) linkCursor(g Group, fresh bool) *linkCursor {
-	group := inv.links[g]
+func (inv *Inventory) ensureLinkCursor(g Group, rebuild bool) *linkCursor {
+	group := inv.linkGroups[g]
 	if group == nil {
 		return nil
 	}
-	if group.cursor != nil && !fresh {
+	if group.cursor != nil && !rebuild {
 		return group.cursor
 	}
 	c := &linkCursor{}
 	to := inv.tables[g.RelType]
 	add := func(p recordPair) {
 		if shouldLink(p.from, p.to) {
-			c.added = append(c.added, linkItem{inv.tracker.hasher.sum(p.from.key(), p.to.key()), p})
+			c.unsortedLinks = append(c.unsortedLinks, hashedLink{inv.tracker.hasher.sum(p.from.key(), p.to.key()), p})
 		}
 	}
 	for _, r := range inv.tables[g.Type].records {
@@ -151,7 +153,7 @@ func (inv *Inventory) linkCursor(g Group, fresh bool) *linkCursor {
 }
 
 func (inv *Inventory) linkPage(g Group, after string, limit int) []Entry {
-	c := inv.linkCursor(g, after == "")
+	c := inv.ensureLinkCursor(g, after == "")
 	if c == nil {
 		return nil
 	}
@@ -169,7 +171,7 @@ func (inv *Inventory) linkPage(g Group, after string, limit int) []Entry {
 	return entries
 }
 
-func (inv *Inventory) linkID(item linkItem) string {
+func (inv *Inventory) linkID(item hashedLink) string {
 	id := inv.tracker.hasher.id(item.sum)
 	return string(id[:])
 }
@@ -178,7 +180,7 @@ func (inv *Inventory) linkID(item linkItem) string {
 // exists or is a Kubernetes object, whose body only Render can produce.
 func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 	if g.RelType != "" {
-		c := inv.linkCursor(g, false)
+		c := inv.ensureLinkCursor(g, false)
 		if c == nil {
 			return Change{}, false
 		}
@@ -198,7 +200,7 @@ func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 	if !live {
 		return Change{}, false
 	}
-	return Change{Kind: PutRow, Key: k, Body: logicalBody(inv.account, k)}, true
+	return Change{Kind: PutRow, Key: k, Body: encodeLogicalBody(inv.account, k)}, true
 }
 
 // Written returns the key of the written row that has the given path, and reports whether there is such a row. The
@@ -208,15 +210,15 @@ func (inv *Inventory) Written(t Type, path string) (k Key, live bool) {
 	if err != nil {
 		return k, false
 	}
-	if r := inv.find(k); r != nil && r.written && r.entryKey() == path {
+	if r := inv.findRecord(k); r != nil && r.hasRow && r.entryKey() == path {
 		return k, true
 	}
 	table := inv.tables[t]
 	if table == nil {
 		return k, false
 	}
-	for _, r := range table.family.byFoldedPath[Fold(path)] {
-		if r.written && r.table == table && r.entryKey() == path {
+	for _, r := range table.foldedTables.byFoldedPath[Fold(path)] {
+		if r.hasRow && r.table == table && r.entryKey() == path {
 			return r.key(), true
 		}
 	}

@@ -24,34 +24,34 @@ type Inventory struct {
 	account string
 	options Options
 
-	tables    map[Type]*table
-	families  map[string]*tableFamily
-	links     map[Group]*linkGroup
-	selectors selectorIndex
+	tables             map[Type]*table
+	tablesByFoldedType map[string]*caseFoldedTables
+	linkGroups         map[Group]*linkGroup
+	selectors          selectorIndex
 	// missingBodies holds the rows that must be written but whose bodies are unavailable. See Missing.
 	missingBodies map[*record]struct{}
 
 	tracker changeTracker
 
 	// The remaining fields are scratch space that each Put reuses.
-	object       object
-	encoder      encoder
-	relatedKeys  []Key
-	desiredEdges []desiredEdge
-	pathBuffer   []byte
+	scratchObject object
+	encoder       encoder
+	relatedKeys   []Key
+	desiredEdges  []desiredEdge
+	pathBuffer    []byte
 }
 
 // NewInventory returns an empty inventory for an account.
 func NewInventory(account string, options Options) *Inventory {
 	inv := &Inventory{
-		account:       account,
-		options:       options,
-		tables:        make(map[Type]*table),
-		families:      make(map[string]*tableFamily),
-		links:         make(map[Group]*linkGroup),
-		missingBodies: make(map[*record]struct{}),
-		selectors:     newSelectorIndex(),
-		tracker:       newChangeTracker(account),
+		account:            account,
+		options:            options,
+		tables:             make(map[Type]*table),
+		tablesByFoldedType: make(map[string]*caseFoldedTables),
+		linkGroups:         make(map[Group]*linkGroup),
+		missingBodies:      make(map[*record]struct{}),
+		selectors:          newSelectorIndex(),
+		tracker:            newChangeTracker(account),
 	}
 	inv.ensureTable(Applications).watched = true
 	inv.ensureTable(Clusters).watched = true
@@ -65,28 +65,28 @@ func NewInventory(account string, options Options) *Inventory {
 // An error affects only this object. Its previous row, if any, remains, unless changes are returned along with the
 // error (ErrTooMany).
 func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
-	o, err := inv.parse(obj)
+	o, err := inv.parseObject(obj)
 	if err != nil {
 		return nil, err
 	}
 	if inv.shouldOmit(o) {
 		return inv.Delete(o.key), nil
 	}
-	r := inv.find(o.key)
+	r := inv.findRecord(o.key)
 	if r != nil {
-		r.generation = r.table.generation
+		r.listGeneration = r.table.listGeneration
 	}
 	body, err := inv.encodeBody(o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.key, err)
 	}
-	hash := hashOf(body)
+	hash := hashBody(body)
 	if r != nil && r.present && r.hash == hash && len(inv.missingBodies) == 0 {
 		return nil, nil
 	}
 	if r == nil {
 		r = inv.ensureRecord(o.key)
-		r.generation = r.table.generation
+		r.listGeneration = r.table.listGeneration
 	}
 	r.table.watched = true
 	inv.updateRecord(r, o, hash, body, false)
@@ -96,11 +96,11 @@ func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 // Render returns the row of an object that was fetched again because the row is missing from the tables. It returns nil
 // if the object does not match the records. In that case the fetch raced with a change, and the watch is authoritative.
 func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
-	o, err := inv.parse(obj)
+	o, err := inv.parseObject(obj)
 	if err != nil || inv.shouldOmit(o) {
 		return nil, err
 	}
-	r := inv.find(o.key)
+	r := inv.findRecord(o.key)
 	if r == nil || !r.present {
 		return nil, nil
 	}
@@ -108,7 +108,7 @@ func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.key, err)
 	}
-	hash := hashOf(body)
+	hash := hashBody(body)
 	if r.hash != hash {
 		return nil, nil
 	}
@@ -121,7 +121,7 @@ func (inv *Inventory) shouldOmit(o *object) bool {
 	return isCachingIgnored(o.annotations) || inv.options.OnlySpinnakerManaged && !isSpinnakerManaged(o.annotations)
 }
 
-func hashOf(body []byte) uint64 {
+func hashBody(body []byte) uint64 {
 	sum := sha256.Sum256(body)
 	return binary.BigEndian.Uint64(sum[:8])
 }
@@ -144,7 +144,7 @@ func (inv *Inventory) updateRecord(r *record, o *object, hash uint64, body []byt
 	e.trackRow(r)
 	_, bodyMissing := inv.missingBodies[r]
 	if r.hash != hash || forceWrite || bodyMissing || !r.present {
-		e.bodies[r] = slices.Clone(body)
+		e.newBodies[r] = slices.Clone(body)
 		delete(inv.missingBodies, r)
 	}
 	r.hash = hash
@@ -152,27 +152,27 @@ func (inv *Inventory) updateRecord(r *record, o *object, hash uint64, body []byt
 	inv.syncEdges(r, o)
 	inv.setPresent(r, true)
 	inv.refreshCollisions(r)
-	if !r.written && e.bodies[r] != nil && !r.idTooLong {
-		r.ensureExtra().body = e.bodies[r]
+	if !r.hasRow && e.newBodies[r] != nil && !r.idTooLong {
+		r.ensureExtra().body = e.newBodies[r]
 	}
 }
 
 // Delete removes an object and returns the resulting changes.
 func (inv *Inventory) Delete(key Key) []Change {
-	r := inv.find(key)
+	r := inv.findRecord(key)
 	if r == nil || !r.present || r.table.typ.isLogical() {
 		return nil
 	}
-	inv.remove(r)
+	inv.removeRecord(r)
 	return inv.collectChanges()
 }
 
-func (inv *Inventory) remove(r *record) {
+func (inv *Inventory) removeRecord(r *record) {
 	inv.tracker.trackRow(r)
 	inv.selectors.remove(inv, r)
 	inv.setPresent(r, false)
 	for r.outEdges != nil {
-		inv.disconnect(r.outEdges)
+		inv.disconnectEdge(r.outEdges)
 	}
 	r.extra = nil
 	delete(inv.missingBodies, r)
@@ -185,18 +185,18 @@ func (inv *Inventory) Begin(t Type) {
 		return
 	}
 	table := inv.ensureTable(t)
-	table.generation++
-	table.listing, table.watched = true, true
+	table.listGeneration++
+	table.listInProgress, table.watched = true, true
 }
 
 // End completes a list and returns the resulting deletions. It does nothing without a preceding Begin.
 func (inv *Inventory) End(t Type) []Change {
 	table := inv.tables[t]
-	if table == nil || !table.listing {
+	if table == nil || !table.listInProgress {
 		return nil
 	}
-	table.listing = false
-	return inv.removeAll(table, func(r *record) bool { return r.generation != table.generation })
+	table.listInProgress = false
+	return inv.removeMatching(table, func(r *record) bool { return r.listGeneration != table.listGeneration })
 }
 
 // Drop removes all objects of a kind that is no longer watched.
@@ -205,14 +205,14 @@ func (inv *Inventory) Drop(t Type) []Change {
 	if table == nil || t.isLogical() {
 		return nil
 	}
-	table.listing, table.watched = false, false
-	return inv.removeAll(table, func(*record) bool { return true })
+	table.listInProgress, table.watched = false, false
+	return inv.removeMatching(table, func(*record) bool { return true })
 }
 
-func (inv *Inventory) removeAll(t *table, shouldRemove func(*record) bool) []Change {
+func (inv *Inventory) removeMatching(t *table, shouldRemove func(*record) bool) []Change {
 	for _, r := range t.records {
 		if r.present && shouldRemove(r) {
-			inv.remove(r)
+			inv.removeRecord(r)
 		}
 	}
 	return inv.collectChanges()
@@ -234,13 +234,13 @@ func (inv *Inventory) Missing() []Key {
 func (inv *Inventory) Problems() []Problem {
 	var problems []Problem
 	for t, table := range inv.tables {
-		if len(t) > MaximumTypeLength && table.rows.count > 0 {
+		if len(t) > MaximumTypeLength && table.rowDigest.count > 0 {
 			problems = append(problems, Problem{Key{Type: t}, fmt.Sprintf(
 				"cannot write links to this kind: its name has %d characters, and the limit is %d", len(t),
 				MaximumTypeLength)})
 		}
 	}
-	for _, f := range inv.families {
+	for _, f := range inv.tablesByFoldedType {
 		for _, t := range f.tables {
 			for _, r := range t.records {
 				if err := r.idError(); err != nil && r.present {
@@ -250,7 +250,7 @@ func (inv *Inventory) Problems() []Problem {
 		}
 		for _, collisions := range f.byFoldedPath {
 			for _, r := range collisions {
-				if !r.written && !r.idTooLong {
+				if !r.hasRow && !r.idTooLong {
 					problems = append(problems,
 						Problem{r.key(), "in MySQL, the ID collides with the ID of " + f.writtenRecord(r).key().String()})
 				}
@@ -275,16 +275,16 @@ func (inv *Inventory) ensureTable(t Type) *table {
 	if table := inv.tables[t]; table != nil {
 		return table
 	}
-	table := &table{typ: t, isCore: t.isLogical() || t.Native(), records: make(map[string]*record)}
+	table := &table{typ: t, cachedByCoreAgent: t.isLogical() || t.Native(), records: make(map[string]*record)}
 	inv.tables[t] = table
 	folded := strings.ToLower(string(t))
-	f := inv.families[folded]
+	f := inv.tablesByFoldedType[folded]
 	if f == nil {
-		f = &tableFamily{}
-		inv.families[folded] = f
+		f = &caseFoldedTables{}
+		inv.tablesByFoldedType[folded] = f
 	}
 	f.tables = append(f.tables, table)
-	table.family = f
+	table.foldedTables = f
 	if len(f.tables) == 2 {
 		for _, r := range f.tables[0].records {
 			if r.present && !r.inFoldIndex {
@@ -296,7 +296,7 @@ func (inv *Inventory) ensureTable(t Type) *table {
 }
 
 // find returns the record for a key, or nil.
-func (inv *Inventory) find(k Key) *record {
+func (inv *Inventory) findRecord(k Key) *record {
 	table := inv.tables[k.Type]
 	if table == nil {
 		return nil
@@ -310,7 +310,7 @@ func (inv *Inventory) find(k Key) *record {
 
 // ensureRecord returns the record for a key, creating it if necessary.
 func (inv *Inventory) ensureRecord(k Key) *record {
-	if r := inv.find(k); r != nil {
+	if r := inv.findRecord(k); r != nil {
 		return r
 	}
 	table, path := inv.ensureTable(k.Type), k.rawPath()
@@ -325,7 +325,7 @@ func (inv *Inventory) ensureRecord(k Key) *record {
 		r.addEdge(inv.ensureRecord(Key{Type: Applications, Name: k.Scope}), edgeClusterApp)
 		fallthrough
 	case Applications:
-		sum := sha256.Sum256(logicalBody(inv.account, k))
+		sum := sha256.Sum256(encodeLogicalBody(inv.account, k))
 		r.hash = binary.BigEndian.Uint64(sum[:8])
 	}
 	return r

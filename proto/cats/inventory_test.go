@@ -70,7 +70,7 @@ func TestInventory_LogicalRowsFollowTheirMembers(t *testing.T) {
 	expectChanges(t, mustPut(t, inv, newManifest(t, "apps/v1", "StatefulSet", "ns/web")),
 		"put row statefulSet ns/web",
 		"put link applications web -> statefulSet ns/web", "put link clusters web/web -> statefulSet ns/web")
-	expectChanges(t, describeChanges(inv.Delete(Key{deployment, "ns", "web"})),
+	expectChanges(t, describeChanges(inv.Delete(Key{typeDeployment, "ns", "web"})),
 		"delete row deployment ns/web",
 		"delete link applications web -> deployment ns/web", "delete link clusters web/web -> deployment ns/web")
 	expectChanges(t, mustPut(t, inv, newManifest(t, "apps/v1", "StatefulSet", "ns/web",
@@ -81,7 +81,7 @@ func TestInventory_LogicalRowsFollowTheirMembers(t *testing.T) {
 		"put link clusters shop/web -> statefulSet ns/web",
 		"delete link applications web -> clusters web/web", "delete link applications web -> statefulSet ns/web",
 		"delete link clusters web/web -> statefulSet ns/web")
-	expectChanges(t, describeChanges(inv.Delete(Key{statefulSet, "ns", "web"})),
+	expectChanges(t, describeChanges(inv.Delete(Key{typeStatefulSet, "ns", "web"})),
 		"delete row applications shop", "delete row clusters shop/web", "delete row statefulSet ns/web",
 		"delete link applications shop -> clusters shop/web", "delete link applications shop -> statefulSet ns/web",
 		"delete link clusters shop/web -> statefulSet ns/web")
@@ -95,11 +95,11 @@ func TestInventory_OwnerLinkRequiresBothRows(t *testing.T) {
 	if !slices.Contains(got, "put link replicaSet ns/web-7d -> pod ns/p") {
 		t.Errorf("the owner's arrival gives %v", got)
 	}
-	got = describeChanges(inv.Delete(Key{replicaSet, "ns", "web-7d"}))
+	got = describeChanges(inv.Delete(Key{typeReplicaSet, "ns", "web-7d"}))
 	if !slices.Contains(got, "delete link replicaSet ns/web-7d -> pod ns/p") {
 		t.Errorf("the owner's departure gives %v", got)
 	}
-	expectChanges(t, describeChanges(inv.Delete(Key{pod, "ns", "p"})), "delete row pod ns/p")
+	expectChanges(t, describeChanges(inv.Delete(Key{typePod, "ns", "p"})), "delete row pod ns/p")
 }
 
 func TestPut_PodUpdateWritesOnlyItsRow(t *testing.T) {
@@ -144,7 +144,7 @@ func TestParse_ReadsAllIngressBackendFormats(t *testing.T) {
 		`{"rules":[null,{"http":null},{"http":{"paths":[null]}}]}`:                                         "",
 	} {
 		inv := NewInventory("a", Options{})
-		o, err := inv.parse(newManifest(t, "networking.k8s.io/v1", "Ingress", "ns/i", `{"spec":`+shape+`}`))
+		o, err := inv.parseObject(newManifest(t, "networking.k8s.io/v1", "Ingress", "ns/i", `{"spec":`+shape+`}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,7 +170,7 @@ func TestPut_EncodesCanonicalBody(t *testing.T) {
 		`"relationships":{"applications":["kubernetes.v2:logical:applications:web"],"clusters":["kubernetes.v2:logical:clusters:a;b:web:web"],"pod":[],` +
 		`"replicaSet":["kubernetes.v2:infrastructure:replicaSet:a;b:ns:web-7d"],"service":[]},"ttlSeconds":-1}`
 	for _, c := range changes {
-		if c.Key.Type == replicaSet && c.Kind == PutRow && string(c.Body) != want {
+		if c.Key.Type == typeReplicaSet && c.Kind == PutRow && string(c.Body) != want {
 			t.Errorf("body is\n%s\nwant\n%s", c.Body, want)
 		}
 	}
@@ -209,18 +209,18 @@ func TestOnlySpinnakerManaged_OmitsUnmanagedObjects(t *testing.T) {
 
 func TestEnd_DeletesUnlistedObjects(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	expectChanges(t, describeChanges(inv.End(pod)))
-	inv.Begin(pod)
+	expectChanges(t, describeChanges(inv.End(typePod)))
+	inv.Begin(typePod)
 	for n := range 3 {
 		mustPut(t, inv, newManifest(t, "v1", "Pod", fmt.Sprint("ns/p", n)))
 	}
-	expectChanges(t, describeChanges(inv.End(pod)))
-	inv.Begin(pod)
+	expectChanges(t, describeChanges(inv.End(typePod)))
+	inv.Begin(typePod)
 	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p1"))
-	inv.Begin(pod) // the list restarts
+	inv.Begin(typePod) // the list restarts
 	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p2"))
-	expectChanges(t, describeChanges(inv.End(pod)), "delete row pod ns/p0", "delete row pod ns/p1")
-	expectChanges(t, describeChanges(inv.Drop(pod)), "delete row pod ns/p2")
+	expectChanges(t, describeChanges(inv.End(typePod)), "delete row pod ns/p0", "delete row pod ns/p1")
+	expectChanges(t, describeChanges(inv.Drop(typePod)), "delete row pod ns/p2")
 }
 
 func TestRender_ReturnsOnlyMatchingRow(t *testing.T) {
@@ -269,7 +269,7 @@ func TestInventory_UnknownGroupsAreEmpty(t *testing.T) {
 	if _, ok := inv.Change(Group{Type: Applications}, "/x"); ok {
 		t.Error("an application without members can be rebuilt")
 	}
-	if _, err := PathKey(pod, "x"); err == nil {
+	if _, err := PathKey(typePod, "x"); err == nil {
 		t.Error("PathKey accepted a path without a slash")
 	}
 }
@@ -279,11 +279,11 @@ func TestPage_IncludesItemsAddedWhilePaging(t *testing.T) {
 	for n := range 4 {
 		mustPut(t, inv, newManifest(t, "v1", "Service", fmt.Sprintf("ns/s%d", n*2)))
 	}
-	rows, links := Group{Type: service}, Group{Applications, service}
+	rows, links := Group{Type: typeService}, Group{Applications, typeService}
 	first := inv.Page(rows, "", 2)
 	inv.Page(links, "", 2)
 	mustPut(t, inv, newManifest(t, "v1", "Service", "ns/s5"))
-	inv.Delete(Key{service, "ns", "s4"})
+	inv.Delete(Key{typeService, "ns", "s4"})
 	var names []string
 	for _, e := range append(first, inv.Page(rows, first[1].Key, 10)...) {
 		names = append(names, e.Key)
@@ -292,7 +292,7 @@ func TestPage_IncludesItemsAddedWhilePaging(t *testing.T) {
 		t.Errorf("pages hold %s", got)
 	}
 	for _, name := range []string{"s5", "s4"} {
-		id := Link{Key{Applications, "", name}, Key{service, "ns", name}}.ID("a")
+		id := Link{Key{Applications, "", name}, Key{typeService, "ns", name}}.ID("a")
 		c, ok := inv.Change(links, id)
 		if ok != (name == "s5") || ok && c.Link.To.Name != name {
 			t.Errorf("change of the link to %s is %v, %v", name, c, ok)
@@ -417,7 +417,7 @@ func TestKeyID_EscapesColons(t *testing.T) {
 		key Key
 		id  string
 	}{
-		{Key{pod, "ns", "p"}, "kubernetes.v2:infrastructure:pod:acct:ns:p"},
+		{Key{typePod, "ns", "p"}, "kubernetes.v2:infrastructure:pod:acct:ns:p"},
 		{Key{"clusterRole", "", "system:node"}, "kubernetes.v2:infrastructure:clusterRole:acct::system;node"},
 		{Key{Applications, "", "a:b"}, "kubernetes.v2:logical:applications:a;b"},
 		{Key{Clusters, "a:b", "deployment c:d"}, "kubernetes.v2:logical:clusters:acct:a;b:deployment c;d"},
@@ -434,7 +434,7 @@ func TestKeyID_EscapesColons(t *testing.T) {
 }
 
 func TestLinkID_SharesAccountPrefix(t *testing.T) {
-	l := Link{Key{replicaSet, "ns", "r"}, Key{pod, "ns", "p"}}
+	l := Link{Key{typeReplicaSet, "ns", "r"}, Key{typePod, "ns", "p"}}
 	id, other := l.ID("account"), Link{l.To, l.From}.ID("account")
 	if len(id) != 26 || id[:10] != other[:10] || id[10:] == other[10:] || l.ID("another")[:10] == id[:10] {
 		t.Errorf("ids are %s, %s", id, other)

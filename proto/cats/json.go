@@ -20,9 +20,9 @@ var errTooDeep = errors.New("resource is nested too deeply")
 // encoder writes canonical JSON, with keys in byte order, no whitespace and exact numbers. Like Clouddriver's mapper,
 // it omits null fields but keeps null list elements.
 type encoder struct {
-	out   []byte
-	keys  []string // stack of the keys of the maps being written
-	depth int
+	out      []byte
+	keyStack []string // stack of the keys of the maps being written
+	depth    int
 }
 
 func (e *encoder) writeValue(v any) error {
@@ -103,23 +103,23 @@ func (e *encoder) writeObject(m map[string]any, p manifestLocation) error {
 	if e.depth++; e.depth > maxDepth {
 		return errTooDeep
 	}
-	start := len(e.keys)
+	start := len(e.keyStack)
 	for k, v := range m {
 		if v != nil && !p.shouldOmit(k) {
-			e.keys = append(e.keys, k)
+			e.keyStack = append(e.keyStack, k)
 		}
 	}
 	if (p == inMetadata || p == inSecretMetadata) && m["annotations"] == nil {
-		e.keys = append(e.keys, "annotations")
+		e.keyStack = append(e.keyStack, "annotations")
 	}
-	end := len(e.keys)
-	slices.Sort(e.keys[start:end])
+	end := len(e.keyStack)
+	slices.Sort(e.keyStack[start:end])
 	e.out = append(e.out, '{')
 	for i := start; i < end; i++ {
 		if i > start {
 			e.out = append(e.out, ',')
 		}
-		k := e.keys[i]
+		k := e.keyStack[i]
 		e.writeString(k)
 		e.out = append(e.out, ':')
 		var err error
@@ -134,7 +134,7 @@ func (e *encoder) writeObject(m map[string]any, p manifestLocation) error {
 		}
 	}
 	e.out = append(e.out, '}')
-	e.keys = e.keys[:start]
+	e.keyStack = e.keyStack[:start]
 	e.depth--
 	return nil
 }

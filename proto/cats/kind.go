@@ -14,14 +14,14 @@ const (
 
 // Kinds that need special handling.
 const (
-	deployment  Type = "deployment"
-	event       Type = "event"
-	ingress     Type = "ingress"
-	replicaSet  Type = "replicaSet"
-	secret      Type = "secret"
-	service     Type = "service"
-	statefulSet Type = "statefulSet"
-	pod         Type = "pod"
+	typeDeployment  Type = "deployment"
+	typeEvent       Type = "event"
+	typeIngress     Type = "ingress"
+	typeReplicaSet  Type = "replicaSet"
+	typeSecret      Type = "secret"
+	typeService     Type = "service"
+	typeStatefulSet Type = "statefulSet"
+	typePod         Type = "pod"
 )
 
 // SpinnakerKind is Spinnaker's category for a set of Kubernetes kinds.
@@ -39,7 +39,7 @@ const (
 )
 
 // noHandler marks kinds that Clouddriver recognizes but has no handler for. Its cacheAll setting skips them.
-const noHandler SpinnakerKind = ""
+const kindWithoutHandler SpinnakerKind = ""
 
 // builtinKinds lists the kinds that Clouddriver recognizes by name (KubernetesKind, and each handler's
 // spinnakerKind()).
@@ -54,14 +54,14 @@ var builtinKinds = []struct {
 	{"configMap", "cm", Configs},
 	{"controllerRevision", "", Unclassified},
 	{"cronJob", "", ServerGroups},
-	{"csiDriver", "", noHandler},
-	{"csiNode", "", noHandler},
+	{"csiDriver", "", kindWithoutHandler},
+	{"csiNode", "", kindWithoutHandler},
 	{"customResourceDefinition", "crd", Unclassified},
 	{"daemonSet", "ds", ServerGroups},
-	{deployment, "deploy", ServerGroupManagers},
-	{event, "", Unclassified},
+	{typeDeployment, "deploy", ServerGroupManagers},
+	{typeEvent, "", Unclassified},
 	{"horizontalpodautoscaler", "hpa", Unclassified},
-	{ingress, "", LoadBalancers},
+	{typeIngress, "", LoadBalancers},
 	{"job", "", ServerGroups},
 	{"limitRange", "", Unclassified},
 	{"mutatingWebhookConfiguration", "", Unclassified},
@@ -69,23 +69,23 @@ var builtinKinds = []struct {
 	{"networkPolicy", "netpol", SecurityGroups},
 	{"persistentVolume", "pv", Configs},
 	{"persistentVolumeClaim", "pvc", Configs},
-	{pod, "po", Instances},
+	{typePod, "po", Instances},
 	{"podDisruptionBudget", "", Unclassified},
 	{"podPreset", "", Unclassified},
 	{"podSecurityPolicy", "", Unclassified},
-	{replicaSet, "rs", ServerGroups},
+	{typeReplicaSet, "rs", ServerGroups},
 	{"role", "", Unclassified},
 	{"roleBinding", "", Unclassified},
-	{secret, "", Configs},
-	{service, "svc", LoadBalancers},
+	{typeSecret, "", Configs},
+	{typeService, "svc", LoadBalancers},
 	{"serviceAccount", "sa", Unclassified},
-	{statefulSet, "", ServerGroups},
+	{typeStatefulSet, "", ServerGroups},
 	{"storageClass", "sc", Unclassified},
 	{"validatingWebhookConfiguration", "", Unclassified},
 }
 
 // nativeGroups holds the API groups that are omitted from a type's name (KubernetesApiGroup.NATIVE_GROUPS).
-var nativeGroups = map[string]bool{
+var builtinAPIGroups = map[string]bool{
 	"": true, "core": true, "batch": true, "apps": true, "extensions": true, "storage.k8s.io": true,
 	"apiextensions.k8s.io": true, "apiregistration.k8s.io": true, "autoscaling": true,
 	"admissionregistration.k8s.io": true, "policy": true, "scheduling.k8s.io": true, "settings.k8s.io": true,
@@ -129,7 +129,7 @@ func typeOf(group, kind string) Type {
 		return "none"
 	}
 	group = strings.ToLower(group)
-	if !nativeGroups[group] {
+	if !builtinAPIGroups[group] {
 		return Type(kind + "." + group)
 	}
 	if t, ok := typesByName[kind]; ok {
@@ -153,7 +153,7 @@ func (t Type) Native() bool {
 // SpinnakerKind returns the type's category in Clouddriver's global KubernetesSpinnakerKindMap. The spinnakerKind in an
 // account's customResources affects only handlers, not the cache.
 func (t Type) SpinnakerKind() SpinnakerKind {
-	if k := spinnakerKinds[t]; k != noHandler {
+	if k := spinnakerKinds[t]; k != kindWithoutHandler {
 		return k
 	}
 	return Unclassified
@@ -167,7 +167,7 @@ func (t Type) isLogical() bool { return t == Applications || t == Clusters }
 func NativeTypes() []Type {
 	types := make([]Type, 0, len(builtinKinds))
 	for _, n := range builtinKinds {
-		if n.group != noHandler {
+		if n.group != kindWithoutHandler {
 			types = append(types, n.kind)
 		}
 	}

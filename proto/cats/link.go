@@ -29,7 +29,7 @@ func LinkID(account, id, relID string) string {
 	return string(link[:])
 }
 
-const base32Hex = "0123456789ABCDEFGHIJKLMNOPQRSTUV"
+const base32HexDigits = "0123456789ABCDEFGHIJKLMNOPQRSTUV"
 
 // linkHash is the part of a link's ID that follows the account prefix: 80 bits, big-endian.
 type linkHash [10]byte
@@ -39,17 +39,17 @@ func (h linkHash) digest() uint64 { return binary.BigEndian.Uint64(h[2:]) & (1<<
 
 // linkHasher computes the link IDs of one account without allocating.
 type linkHasher struct {
-	account string
-	prefix  [10]byte
-	buffer  []byte
+	account       string
+	accountPrefix [10]byte
+	buffer        []byte
 }
 
 func (h *linkHasher) reset(account string) {
 	h.account = account
 	sum := sha256.Sum256([]byte(account))
 	bits := binary.BigEndian.Uint64(sum[:8])
-	for i := range h.prefix {
-		h.prefix[i] = base32Hex[bits>>(59-5*i)&31]
+	for i := range h.accountPrefix {
+		h.accountPrefix[i] = base32HexDigits[bits>>(59-5*i)&31]
 	}
 }
 
@@ -62,11 +62,11 @@ func (h *linkHasher) sum(from, to Key) linkHash {
 }
 
 func (h *linkHasher) id(sum linkHash) (id [26]byte) {
-	copy(id[:], h.prefix[:])
+	copy(id[:], h.accountPrefix[:])
 	high, low := binary.BigEndian.Uint64(sum[:8]), binary.BigEndian.Uint64(sum[2:])
 	for i := range 8 {
-		id[10+i] = base32Hex[high>>(59-5*i)&31]
-		id[18+i] = base32Hex[low>>(35-5*i)&31]
+		id[10+i] = base32HexDigits[high>>(59-5*i)&31]
+		id[18+i] = base32HexDigits[low>>(35-5*i)&31]
 	}
 	return id
 }

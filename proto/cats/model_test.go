@@ -26,7 +26,7 @@ func (m *referenceModel) expectedTables() tableState {
 	bodies := map[Key]string{}
 	for key, obj := range m.objects {
 		inv := NewInventory(m.account, m.options)
-		o, err := inv.parse(obj)
+		o, err := inv.parseObject(obj)
 		if err != nil || isCachingIgnored(o.annotations) || m.options.OnlySpinnakerManaged &&
 			!isSpinnakerManaged(o.annotations) {
 			continue
@@ -43,7 +43,7 @@ func (m *referenceModel) expectedTables() tableState {
 		if _, ok := out.rows[key]; ok && key.Type.Native() {
 			for _, k := range []Key{o.app, o.cluster} {
 				if k.Type != "" {
-					logical[k] = string(logicalBody(m.account, k))
+					logical[k] = string(encodeLogicalBody(m.account, k))
 				}
 			}
 		}
@@ -59,7 +59,7 @@ func (m *referenceModel) expectedTables() tableState {
 	}
 	// Inline relationships need no link.
 	for key, o := range parsed {
-		for _, k := range append(slices.Clone(o.owners), o.involved) {
+		for _, k := range append(slices.Clone(o.owners), o.involvedObject) {
 			delete(out.links, Link{key, k})
 		}
 	}
@@ -89,18 +89,18 @@ func (m *referenceModel) addLinks(out tableState, parsed map[Key]*object, key Ke
 	for _, owner := range o.owners {
 		out.addLinkIf(owner, key, owner.Type.Native() == key.Type.Native())
 	}
-	if o.involved.Type != "" {
-		out.addLinkIf(o.involved, key, o.involved.Type.Native())
+	if o.involvedObject.Type != "" {
+		out.addLinkIf(o.involvedObject, key, o.involvedObject.Type.Native())
 	}
 	for _, group := range []Key{o.app, o.cluster} {
 		out.addLinkIf(group, key, true)
 	}
 	for other, s := range parsed {
-		if other.Type != service || other.Scope != key.Scope {
+		if other.Type != typeService || other.Scope != key.Scope {
 			continue
 		}
 		named := slices.Contains(o.services, other.Name)
-		selected := key.Type == replicaSet && len(s.selector) > 0 && isSubset(s.selector, o.labels)
+		selected := key.Type == typeReplicaSet && len(s.selectorHashes) > 0 && isSubset(s.selectorHashes, o.labelHashes)
 		if named || selected {
 			out.addLinkIf(other, key, true)
 			out.addLinkIf(key, other, true)

@@ -48,7 +48,7 @@ func monikerOf(t Type, name string, annotations map[string]any) moniker {
 		stack:    stringAnnotation(annotations, annotationStack, optionalString{}),
 		sequence: parsed.sequence,
 	}
-	if t == replicaSet {
+	if t == typeReplicaSet {
 		m.sequence = intAnnotation(annotations, annotationRevision, m.sequence)
 	}
 	m.sequence = intAnnotation(annotations, annotationSequence, m.sequence)
@@ -154,7 +154,7 @@ func parseName(name string) parsedName {
 	}
 	system := strings.HasPrefix(name, "system:")
 	cluster, sequence := cutVersionSuffix(name)
-	if sequence.ok && !system && !consistsOf(cluster, isFriggaHyphenChar) {
+	if sequence.ok && !system && !consistsOf(cluster, isFriggaClusterChar) {
 		cluster, sequence = name, optionalInt{}
 	}
 	if system {
@@ -163,8 +163,8 @@ func parseName(name string) parsedName {
 	}
 	app, rest, _ := strings.Cut(cluster, "-")
 	stack, detail, _ := strings.Cut(rest, "-")
-	if app == "" || !consistsOf(app, isFriggaChar) || !consistsOf(stack, isFriggaChar) ||
-		!consistsOf(detail, isFriggaHyphenChar) {
+	if app == "" || !consistsOf(app, isFriggaNameChar) || !consistsOf(stack, isFriggaNameChar) ||
+		!consistsOf(detail, isFriggaClusterChar) {
 		return parsedName{}
 	}
 	return parsedName{app: optionalString{app, true}, cluster: optionalString{cluster, true}, sequence: sequence}
@@ -193,11 +193,11 @@ func cutVersionSuffix(name string) (string, optionalInt) {
 	return name[:dash], optionalInt{n, true}
 }
 
-func isFriggaChar(c byte) bool {
+func isFriggaNameChar(c byte) bool {
 	return c == '.' || c == '_' || c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z'
 }
 
-func isFriggaHyphenChar(c byte) bool { return c == '-' || c == '~' || c == '^' || isFriggaChar(c) }
+func isFriggaClusterChar(c byte) bool { return c == '-' || c == '~' || c == '^' || isFriggaNameChar(c) }
 
 func consistsOf(s string, allowed func(byte) bool) bool {
 	for i := range len(s) {

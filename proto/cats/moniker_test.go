@@ -37,7 +37,7 @@ func TestMoniker_FromName(t *testing.T) {
 		"System:x":                      `{}`,
 		"größe":                         `{}`,
 	} {
-		if got := monikerJSON(pod, name, nil); got != want {
+		if got := monikerJSON(typePod, name, nil); got != want {
 			t.Errorf("moniker of %q is %s, want %s", name, got, want)
 		}
 	}
@@ -50,25 +50,25 @@ func TestMoniker_FromAnnotations(t *testing.T) {
 		with annotations
 		want string
 	}{
-		{pod, annotations{annotationApplication: "a", annotationCluster: "deployment c", annotationStack: "s",
+		{typePod, annotations{annotationApplication: "a", annotationCluster: "deployment c", annotationStack: "s",
 			annotationDetail: "d", annotationSequence: "7"},
 			`{"app":"a","cluster":"deployment c","detail":"d","sequence":7,"stack":"s"}`},
-		{pod, annotations{annotationApplication: `"quoted \"x\" \u00fc"`},
+		{typePod, annotations{annotationApplication: `"quoted \"x\" \u00fc"`},
 			`{"app":"quoted \"x\" ü","cluster":"web","sequence":3}`},
-		{pod, annotations{annotationApplication: ""}, `{"app":"","cluster":"web","sequence":3}`},
-		{pod, annotations{annotationApplication: `"`}, `{"app":"\"","cluster":"web","sequence":3}`},
-		{pod, annotations{annotationApplication: `"broken\"`}, `{"cluster":"web","sequence":3}`},
-		{pod, annotations{annotationSequence: "three"}, `{"app":"web","cluster":"web"}`},
-		{pod, annotations{annotationSequence: `"5"`}, `{"app":"web","cluster":"web","sequence":5}`},
-		{pod, annotations{annotationSequence: "12.9"}, `{"app":"web","cluster":"web","sequence":12}`},
-		{pod, annotations{annotationSequence: "-4"}, `{"app":"web","cluster":"web","sequence":-4}`},
-		{pod, annotations{annotationSequence: "007"}, `{"app":"web","cluster":"web"}`},
-		{pod, annotations{annotationSequence: "3000000000"}, `{"app":"web","cluster":"web"}`},
-		{pod, annotations{annotationSequence: ""}, `{"app":"web","cluster":"web"}`},
-		{pod, annotations{annotationRevision: "9"}, `{"app":"web","cluster":"web","sequence":3}`},
-		{replicaSet, annotations{annotationRevision: "9"}, `{"app":"web","cluster":"web","sequence":9}`},
-		{replicaSet, annotations{annotationRevision: "latest"}, `{"app":"web","cluster":"web"}`},
-		{replicaSet, annotations{annotationRevision: "9", annotationSequence: "8"},
+		{typePod, annotations{annotationApplication: ""}, `{"app":"","cluster":"web","sequence":3}`},
+		{typePod, annotations{annotationApplication: `"`}, `{"app":"\"","cluster":"web","sequence":3}`},
+		{typePod, annotations{annotationApplication: `"broken\"`}, `{"cluster":"web","sequence":3}`},
+		{typePod, annotations{annotationSequence: "three"}, `{"app":"web","cluster":"web"}`},
+		{typePod, annotations{annotationSequence: `"5"`}, `{"app":"web","cluster":"web","sequence":5}`},
+		{typePod, annotations{annotationSequence: "12.9"}, `{"app":"web","cluster":"web","sequence":12}`},
+		{typePod, annotations{annotationSequence: "-4"}, `{"app":"web","cluster":"web","sequence":-4}`},
+		{typePod, annotations{annotationSequence: "007"}, `{"app":"web","cluster":"web"}`},
+		{typePod, annotations{annotationSequence: "3000000000"}, `{"app":"web","cluster":"web"}`},
+		{typePod, annotations{annotationSequence: ""}, `{"app":"web","cluster":"web"}`},
+		{typePod, annotations{annotationRevision: "9"}, `{"app":"web","cluster":"web","sequence":3}`},
+		{typeReplicaSet, annotations{annotationRevision: "9"}, `{"app":"web","cluster":"web","sequence":9}`},
+		{typeReplicaSet, annotations{annotationRevision: "latest"}, `{"app":"web","cluster":"web"}`},
+		{typeReplicaSet, annotations{annotationRevision: "9", annotationSequence: "8"},
 			`{"app":"web","cluster":"web","sequence":8}`},
 	} {
 		if got := monikerJSON(c.t, "web-v003", c.with); got != c.want {

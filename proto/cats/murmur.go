@@ -26,7 +26,7 @@ func murmur3(data []byte) [16]byte {
 	h1, h2 = h1^length, h2^length
 	h1 += h2
 	h2 += h1
-	h1, h2 = murmurFinal(h1), murmurFinal(h2)
+	h1, h2 = murmurFinalMix(h1), murmurFinalMix(h2)
 	h1 += h2
 	h2 += h1
 	var sum [16]byte
@@ -35,7 +35,7 @@ func murmur3(data []byte) [16]byte {
 	return sum
 }
 
-func murmurFinal(h uint64) uint64 {
+func murmurFinalMix(h uint64) uint64 {
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
 	return h ^ h>>33

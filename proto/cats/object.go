@@ -17,8 +17,8 @@ type object struct {
 	annotations map[string]any
 	moniker     moniker
 	// owners and involved are references that appear inline in the body.
-	owners   []Key
-	involved Key // an Event's involvedObject, or the zero Key
+	owners         []Key
+	involvedObject Key // an Event's involvedObject, or the zero Key
 	// app and cluster are the application and cluster that the object belongs to, or the zero Key.
 	app, cluster Key
 	// services lists the Services in the same namespace that an Ingress or StatefulSet references.
@@ -27,7 +27,7 @@ type object struct {
 	tooManyReferences bool
 	// selector is a Service's selector, and labels are the pod template labels of a ReplicaSet. Both come from
 	// hashLabels.
-	selector, labels []uint64
+	selectorHashes, labelHashes []uint64
 }
 
 // KeyOf returns the key of a Kubernetes object's row.
@@ -56,15 +56,15 @@ func KeyOf(obj map[string]any) (Key, error) {
 	return Key{Type: t, Scope: namespace, Name: name}, nil
 }
 
-func (inv *Inventory) parse(obj map[string]any) (*object, error) {
+func (inv *Inventory) parseObject(obj map[string]any) (*object, error) {
 	key, err := KeyOf(obj)
 	if err != nil {
 		return nil, err
 	}
-	o := &inv.object
+	o := &inv.scratchObject
 	*o = object{
 		key: key, raw: obj, owners: o.owners[:0], services: o.services[:0],
-		selector: o.selector[:0], labels: o.labels[:0],
+		selectorHashes: o.selectorHashes[:0], labelHashes: o.labelHashes[:0],
 	}
 	o.apiVersion, _ = obj["apiVersion"].(string)
 	o.meta, _ = obj["metadata"].(map[string]any)
@@ -151,19 +151,19 @@ func (o *object) readMembership(allKinds bool) {
 func (o *object) readReferences() {
 	spec, _ := o.raw["spec"].(map[string]any)
 	switch o.key.Type {
-	case service:
+	case typeService:
 		selector, _ := spec["selector"].(map[string]any)
-		o.selector = hashLabels(o.selector, o.key.Scope, selector)
-	case replicaSet:
+		o.selectorHashes = hashLabels(o.selectorHashes, o.key.Scope, selector)
+	case typeReplicaSet:
 		template, _ := spec["template"].(map[string]any)
 		meta, _ := template["metadata"].(map[string]any)
 		labels, _ := meta["labels"].(map[string]any)
-		o.labels = hashLabels(o.labels, o.key.Scope, labels)
-	case statefulSet:
+		o.labelHashes = hashLabels(o.labelHashes, o.key.Scope, labels)
+	case typeStatefulSet:
 		o.addService(spec["serviceName"])
-	case ingress:
+	case typeIngress:
 		o.readIngress(spec)
-	case event:
+	case typeEvent:
 		o.readInvolvedObject()
 	}
 }
@@ -209,6 +209,6 @@ func (o *object) readInvolvedObject() {
 	}
 	involved := Key{Type: TypeOf(apiVersion, kind), Scope: o.key.Scope, Name: name}
 	if !involved.Type.isLogical() && !slices.Contains(o.owners, involved) {
-		o.involved = involved
+		o.involvedObject = involved
 	}
 }

@@ -368,7 +368,7 @@ func TestInventory_IsEmptyAfterDeletingAll(t *testing.T) {
 			if len(table.records) > 0 {
 				t.Errorf("seed %d: %d records of %s are left", caseSeed, len(table.records), table.typ)
 			}
-			if len(table.family.byFoldedPath) > 0 {
+			if len(table.foldedTables.byFoldedPath) > 0 {
 				t.Errorf("seed %d: folded names of %s are left", caseSeed, table.typ)
 			}
 		}

@@ -13,16 +13,16 @@ type record struct {
 	hash        uint64 // first 64 bits of the body's SHA-256
 	// outEdges and inEdges are linked lists of the references from and to this record.
 	outEdges, inEdges *edge
-	extra             *recordExtra
-	generation        uint32 // the table's generation at the last Put
+	extra             *optionalRecordFields
+	listGeneration    uint32 // the table's generation at the last Put
 	present           bool   // the object exists, or the application or cluster has members
-	written           bool   // the row is written to the tables
+	hasRow            bool   // the row is written to the tables
 	inFoldIndex       bool   // the record is in its family's byFoldedPath index
 	idTooLong         bool   // the ID exceeds MaximumIDLength
 }
 
 // recordExtra holds the fields that few records need.
-type recordExtra struct {
+type optionalRecordFields struct {
 	// selector and labels hold the hashes of a Service's selector or a ReplicaSet's labels while the record is indexed.
 	selector, labels []uint64
 	indexLabel       uint64 // the selector label under which the Service is indexed
@@ -49,11 +49,11 @@ type edgeKind uint8
 
 const (
 	// These edges appear inline in the source's body. Only the reverse direction is a link.
-	edgeOwner      edgeKind = iota + 1
-	edgeInvolved            // from an Event to its involved object
-	edgeApp                 // from a member to its application
-	edgeCluster             // from a member to its cluster
-	edgeClusterApp          // from a cluster to its application
+	edgeOwner          edgeKind = iota + 1
+	edgeInvolvedObject          // from an Event to its involved object
+	edgeApp                     // from a member to its application
+	edgeCluster                 // from a member to its cluster
+	edgeClusterApp              // from a cluster to its application
 	// These edges are links in both directions.
 	edgeService  // from an Ingress or StatefulSet to a Service
 	edgeSelector // from a ReplicaSet to a Service that selects its pods
@@ -65,10 +65,10 @@ func (k edgeKind) isMembership() bool { return k == edgeApp || k == edgeCluster 
 // isActive reports whether the edge's links may be written. Both rows must be written and, as in the built-in provider,
 // both kinds must belong to the same caching agent. Applications and clusters belong to every caching agent.
 func (e *edge) isActive() bool {
-	if !e.from.written || !e.to.written {
+	if !e.from.hasRow || !e.to.hasRow {
 		return false
 	}
-	return e.from.table.isCore == e.to.table.isCore || e.isMembership()
+	return e.from.table.cachedByCoreAgent == e.to.table.cachedByCoreAgent || e.isMembership()
 }
 
 func (e *edge) isMembership() bool { return e.kind.isMembership() }
@@ -136,15 +136,15 @@ func (r *record) removeEdge(e *edge) {
 
 // table holds the records of one type.
 type table struct {
-	typ        Type
-	isCore     bool // cached by Clouddriver's core agent rather than its custom resource agent
-	family     *tableFamily
-	records    map[string]*record // by path
-	rows       digest
-	cursor     *rowCursor
-	generation uint32
-	listing    bool
-	watched    bool
+	typ               Type
+	cachedByCoreAgent bool // cached by Clouddriver's core agent rather than its custom resource agent
+	foldedTables      *caseFoldedTables
+	records           map[string]*record // by path
+	rowDigest         digest
+	cursor            *rowCursor
+	listGeneration    uint32
+	listInProgress    bool
+	watched           bool
 }
 
 // digest is a group's item count and the XOR of its hashes.
@@ -158,6 +158,6 @@ type recordPair struct{ from, to *record }
 
 // linkGroup tracks the links from one type to another.
 type linkGroup struct {
-	links  digest
-	cursor *linkCursor
+	linkDigest digest
+	cursor     *linkCursor
 }

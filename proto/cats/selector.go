@@ -18,24 +18,24 @@ func newSelectorIndex() selectorIndex {
 // update reindexes r from its object and connects it to its matches.
 func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 	switch r.table.typ {
-	case service:
-		if r.present && slices.Equal(r.selector(), o.selector) {
+	case typeService:
+		if r.present && slices.Equal(r.selector(), o.selectorHashes) {
 			return
 		}
 		x.unindex(r)
-		if len(o.selector) > 0 {
-			r.ensureExtra().selector = slices.Clone(o.selector)
+		if len(o.selectorHashes) > 0 {
+			r.ensureExtra().selector = slices.Clone(o.selectorHashes)
 			x.indexService(r)
 		}
 		x.connectService(inv, r)
-	case replicaSet:
-		if r.present && slices.Equal(r.labels(), o.labels) {
+	case typeReplicaSet:
+		if r.present && slices.Equal(r.labels(), o.labelHashes) {
 			return
 		}
 		x.unindex(r)
-		if len(o.labels) > 0 {
-			r.ensureExtra().labels = slices.Clone(o.labels)
-			for _, l := range o.labels {
+		if len(o.labelHashes) > 0 {
+			r.ensureExtra().labels = slices.Clone(o.labelHashes)
+			for _, l := range o.labelHashes {
 				x.replicaSets[l] = append(x.replicaSets[l], r)
 			}
 		}
@@ -45,14 +45,14 @@ func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 
 // remove deletes a record from the index and disconnects the ReplicaSets that it selects.
 func (x *selectorIndex) remove(inv *Inventory, r *record) {
-	if r.table.typ != service && r.table.typ != replicaSet {
+	if r.table.typ != typeService && r.table.typ != typeReplicaSet {
 		return
 	}
 	x.unindex(r)
 	for e := r.inEdges; e != nil; {
 		next := e.nextIn
 		if e.kind == edgeSelector {
-			inv.disconnect(e)
+			inv.disconnectEdge(e)
 		}
 		e = next
 	}
@@ -121,13 +121,13 @@ func (x *selectorIndex) connectService(inv *Inventory, r *record) {
 			if selected[e.from] {
 				delete(selected, e.from)
 			} else {
-				inv.disconnect(e)
+				inv.disconnectEdge(e)
 			}
 		}
 		e = next
 	}
 	for rs := range selected {
-		inv.connect(rs, r, edgeSelector)
+		inv.connectRecords(rs, r, edgeSelector)
 	}
 }
 
@@ -148,13 +148,13 @@ func (x *selectorIndex) connectReplicaSet(inv *Inventory, r *record) {
 			if selecting[e.to] {
 				delete(selecting, e.to)
 			} else {
-				inv.disconnect(e)
+				inv.disconnectEdge(e)
 			}
 		}
 		e = next
 	}
 	for s := range selecting {
-		inv.connect(r, s, edgeSelector)
+		inv.connectRecords(r, s, edgeSelector)
 	}
 }
 

@@ -37,11 +37,11 @@ var knownDifferences = []knownDifference{
 		return isUnannotated(r, rel.from) || isUnannotated(r, rel.to)
 	}},
 	{diffResourceBackend, oursOnly, func(r *recording, rel relation) bool {
-		id := r.id(Key{ingress, "golden", "resource-backend"})
+		id := r.id(Key{typeIngress, "golden", "resource-backend"})
 		return rel.from == id || rel.to == id
 	}},
 	{diffSharedSelector, oursOnly, func(r *recording, rel relation) bool {
-		id := r.id(Key{service, "golden", "shop-all"})
+		id := r.id(Key{typeService, "golden", "shop-all"})
 		return rel.from == id || rel.to == id
 	}},
 	{diffCaseCollision, oursOnly, involvesCollidingApp},
@@ -60,7 +60,7 @@ func (r *recording) id(k Key) string { return string(appendID(nil, r.account, k)
 func isUnannotated(r *recording, id string) bool {
 	_, key, _ := ParseID(id)
 	switch key.Type {
-	case service, ingress, statefulSet, event:
+	case typeService, typeIngress, typeStatefulSet, typeEvent:
 		return r.objects[id] != nil && len(annotationsOf(r.objects[id])) == 0
 	}
 	return false
@@ -121,22 +121,23 @@ func (r *recording) areRelated(a, b Key) (stock, ours bool) {
 func TestStock_LosesRelationshipsOfUnannotatedObjects(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		if r.account == "managed" { // this account caches no unannotated objects
-			for _, k := range []Key{{service, "golden", "back-unannotated"}, {ingress, "golden", "unannotated"},
-				{statefulSet, "golden", "unannotated"}} {
+			for _, k := range []Key{{typeService, "golden", "back-unannotated"}, {typeIngress, "golden", "unannotated"},
+				{typeStatefulSet, "golden", "unannotated"}} {
 				if r.ours.bodies[r.id(k)] != nil || r.stock.bodies[r.id(k)] != nil {
 					t.Errorf("%s has a row although nobody manages it", k)
 				}
 			}
 			return
 		}
-		stock, ours := r.areRelated(Key{service, "golden", "back"}, Key{replicaSet, "golden", "shop-prod-eu-v012"})
+		stock, ours := r.areRelated(Key{typeService, "golden", "back"}, Key{typeReplicaSet, "golden",
+			"shop-prod-eu-v012"})
 		if !stock || !ours {
 			t.Errorf("with annotations: stock %v, ours %v", stock, ours)
 		}
 		for a, b := range map[Key]Key{
-			{service, "golden", "back-unannotated"}: {replicaSet, "golden", "shop-prod-eu-v012"},
-			{ingress, "golden", "unannotated"}:      {service, "golden", "web"},
-			{statefulSet, "golden", "unannotated"}:  {service, "golden", "store"},
+			{typeService, "golden", "back-unannotated"}: {typeReplicaSet, "golden", "shop-prod-eu-v012"},
+			{typeIngress, "golden", "unannotated"}:      {typeService, "golden", "web"},
+			{typeStatefulSet, "golden", "unannotated"}:  {typeService, "golden", "store"},
 		} {
 			if stock, ours := r.areRelated(a, b); stock || !ours {
 				t.Errorf("%s and %s: stock %v, ours %v", a, b, stock, ours)
@@ -148,7 +149,7 @@ func TestStock_LosesRelationshipsOfUnannotatedObjects(t *testing.T) {
 // A backend without a Service causes a null pointer exception in KubernetesIngressHandler.
 func TestStock_SkipsIngressWithResourceBackend(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
-		stock, ours := r.areRelated(Key{ingress, "golden", "resource-backend"}, Key{service, "golden", "web"})
+		stock, ours := r.areRelated(Key{typeIngress, "golden", "resource-backend"}, Key{typeService, "golden", "web"})
 		if stock || !ours {
 			t.Errorf("stock %v, ours %v", stock, ours)
 		}
@@ -158,7 +159,8 @@ func TestStock_SkipsIngressWithResourceBackend(t *testing.T) {
 // KubernetesServiceHandler.intersectLabels modifies the shared set that it looks up for a selector's first label.
 func TestStock_LosesMatchesOfOverlappingSelectors(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
-		stock, ours := r.areRelated(Key{service, "golden", "shop-all"}, Key{replicaSet, "golden", "shop-prod-eu-v013"})
+		stock, ours := r.areRelated(Key{typeService, "golden", "shop-all"}, Key{typeReplicaSet, "golden",
+			"shop-prod-eu-v013"})
 		if stock || !ours {
 			t.Errorf("stock %v, ours %v", stock, ours)
 		}
@@ -214,7 +216,7 @@ func TestStock_LinksApplicationsWithoutRow(t *testing.T) {
 // The last-applied-configuration annotation from kubectl apply contains a copy of a Secret's data.
 func TestStock_KeepsSecretDataInAnnotation(t *testing.T) {
 	r := loadRecording(t, "1.38", "demo-stock")
-	id := r.id(Key{secret, "golden", "applied"})
+	id := r.id(Key{typeSecret, "golden", "applied"})
 	const data = "Y29ycHVzLXBhc3N3b3Jk"
 	if !strings.Contains(asJSON(r.stock.bodies[id]), data) || strings.Contains(asJSON(r.ours.bodies[id]), data) {
 		t.Error("the known difference from Clouddriver has changed")

@@ -64,7 +64,7 @@ func ParseKey(text, password []byte) (crypto.Signer, error) {
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			continue // key files often include EC parameters or certificates
 		}
-		key, err := parseBlock(block, password)
+		key, err := parsePrivateKeyBlock(block, password)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ var (
 	errWrongPassword = errors.New("cannot decrypt the key: the password is incorrect or the file is corrupt")
 )
 
-func parseBlock(block *pem.Block, password []byte) (any, error) {
+func parsePrivateKeyBlock(block *pem.Block, password []byte) (any, error) {
 	der := block.Bytes
 	// Legacy PEM encryption is weak, but such files exist, and no format is safer if the password is stored next to the
 	// key.
@@ -291,7 +291,7 @@ type fileWatcher struct {
 	mu          sync.Mutex
 	loadedInfos []os.FileInfo
 	lastPollAt  time.Time
-	err         error
+	lastErr     error
 }
 
 // poll acquires the lock and calls pollLocked.
@@ -305,18 +305,18 @@ func (w *fileWatcher) poll(now time.Time, read func() error) error {
 // must hold w.mu.
 func (w *fileWatcher) pollLocked(now time.Time, read func() error) error {
 	if !w.lastPollAt.IsZero() && now.Sub(w.lastPollAt) < pollInterval && now.After(w.lastPollAt) {
-		return w.err
+		return w.lastErr
 	}
 	w.lastPollAt = now
 	// Stat before reading, so that a change in between is detected by the next poll.
 	infos, err := statFiles(w.paths)
-	if err == nil && w.err == nil && sameFiles(infos, w.loadedInfos) {
+	if err == nil && w.lastErr == nil && sameFiles(infos, w.loadedInfos) {
 		return nil
 	}
 	if err == nil {
 		err = read()
 	}
-	if w.err = err; err == nil {
+	if w.lastErr = err; err == nil {
 		w.loadedInfos = infos
 	}
 	return err

@@ -12,10 +12,10 @@ import (
 // Revocations is a file of certificate revocation lists (CRLs) that is reloaded when it changes. The file holds one or
 // more CRLs in PEM format, or one in DER format. Each must be signed by a CA in the pool.
 type Revocations struct {
-	path    string
-	pool    *Pool
-	watcher fileWatcher
-	set     *revocationSet
+	path        string
+	caPool      *Pool
+	watcher     fileWatcher
+	revocations *revocationSet
 }
 
 type revocationSet struct {
@@ -23,7 +23,7 @@ type revocationSet struct {
 	nextUpdate time.Time
 	// untrustedErr identifies a CRL that is ignored because no CA in cas signed it.
 	untrustedErr error
-	cas          *x509.CertPool
+	trustedCAs   *x509.CertPool
 }
 
 // certificateID identifies a certificate in a CRL.
@@ -31,7 +31,7 @@ type certificateID struct{ issuer, serialNumber string }
 
 // OpenRevocations loads the CRLs in the named file.
 func OpenRevocations(name string, pool *Pool) (*Revocations, error) {
-	r := &Revocations{path: name, pool: pool, watcher: fileWatcher{paths: []string{name}}}
+	r := &Revocations{path: name, caPool: pool, watcher: fileWatcher{paths: []string{name}}}
 	if err := r.watcher.poll(time.Now(), r.load); err != nil {
 		return nil, err
 	}
@@ -39,24 +39,25 @@ func OpenRevocations(name string, pool *Pool) (*Revocations, error) {
 }
 
 // current returns the current content, or the last valid content if the file is invalid.
-func (r *Revocations) current() *revocationSet {
+func (r *Revocations) currentRevocations() *revocationSet {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
 	_ = r.pollLocked() // reported by Problem
-	return r.set
+	return r.revocations
 }
 
 // Since reports whether a certificate is revoked, and since when.
 func (r *Revocations) Since(c *x509.Certificate) (since time.Time, revoked bool) {
-	since, revoked = r.current().revokedAt[certificateID{string(c.RawIssuer), string(c.SerialNumber.Bytes())}]
+	since, revoked = r.currentRevocations().revokedAt[certificateID{string(c.RawIssuer),
+		string(c.SerialNumber.Bytes())}]
 	return since, revoked
 }
 
 // Version returns a comparable value that changes whenever new content is loaded.
-func (r *Revocations) Version() any { return r.current() }
+func (r *Revocations) Version() any { return r.currentRevocations() }
 
 // NextUpdate returns the earliest next-update time of the CRLs, or zero if none specifies one.
-func (r *Revocations) NextUpdate() time.Time { return r.current().nextUpdate }
+func (r *Revocations) NextUpdate() time.Time { return r.currentRevocations().nextUpdate }
 
 // Problem returns the error that prevents the file's current content from being used, or nil.
 func (r *Revocations) Problem() error {
@@ -65,13 +66,13 @@ func (r *Revocations) Problem() error {
 	if err := r.pollLocked(); err != nil {
 		return err
 	}
-	return r.set.untrustedErr
+	return r.revocations.untrustedErr
 }
 
 // pollLocked reloads the file if it has changed. It also reloads if the CAs have changed, because a new CA may have
 // signed an untrusted CRL. The caller must hold the watcher's lock.
 func (r *Revocations) pollLocked() error {
-	if r.set != nil && r.set.untrustedErr != nil && r.set.cas != r.pool.Get() {
+	if r.revocations != nil && r.revocations.untrustedErr != nil && r.revocations.trustedCAs != r.caPool.Get() {
 		r.watcher.loadedInfos = nil
 	}
 	return r.watcher.pollLocked(time.Now(), r.load)
@@ -88,14 +89,14 @@ func (r *Revocations) load() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.path, err)
 	}
-	value := &revocationSet{revokedAt: map[certificateID]time.Time{}, cas: r.pool.Get()}
+	value := &revocationSet{revokedAt: map[certificateID]time.Time{}, trustedCAs: r.caPool.Get()}
 	signed := 0
 	for _, list := range lists {
-		if !r.pool.hasSigned(list) {
+		if !r.caPool.hasSigned(list) {
 			value.untrustedErr = fmt.Errorf("%s: the revocation list issued by %s is not signed by a CA in %s", r.path, list.Issuer,
-				r.pool.path)
-			if r.set != nil {
-				maps.Copy(value.revokedAt, r.set.forIssuer(string(list.RawIssuer)))
+				r.caPool.path)
+			if r.revocations != nil {
+				maps.Copy(value.revokedAt, r.revocations.forIssuer(string(list.RawIssuer)))
 			}
 			continue
 		}
@@ -110,7 +111,7 @@ func (r *Revocations) load() error {
 	if signed == 0 {
 		return value.untrustedErr
 	}
-	r.set = value
+	r.revocations = value
 	return nil
 }
 

@@ -66,12 +66,12 @@ func New(out io.Writer, opts Options) *slog.Logger {
 	}
 	options := &slog.HandlerOptions{Level: opts.Level}
 	if opts.Text {
-		c.root = slog.NewTextHandler(escapingWriter{c.tail}, options)
+		c.rootHandler = slog.NewTextHandler(escapingWriter{c.tail}, options)
 	} else {
-		c.root = slog.NewJSONHandler(escapingWriter{c.tail}, options)
+		c.rootHandler = slog.NewJSONHandler(escapingWriter{c.tail}, options)
 	}
-	c.root = c.root.WithAttrs(opts.Fields)
-	return slog.New(&handler{shared: c, next: c.root})
+	c.rootHandler = c.rootHandler.WithAttrs(opts.Fields)
+	return slog.New(&rateLimitHandler{shared: c, next: c.rootHandler})
 }
 
 // sharedState is shared by a logger and all loggers derived from it.
@@ -83,7 +83,7 @@ type sharedState struct {
 	now             func() time.Time
 	// root has no per-logger attributes. It writes the summaries of suppressed lines, which belong to no particular
 	// logger.
-	root slog.Handler
+	rootHandler slog.Handler
 
 	mu          sync.Mutex
 	counters    map[messageKey]*windowCounter
@@ -101,7 +101,7 @@ type windowCounter struct {
 	written, suppressed int
 }
 
-type handler struct {
+type rateLimitHandler struct {
 	shared *sharedState
 	next   slog.Handler
 	// account is the value of the "account" attribute added by With, if any.
@@ -109,17 +109,19 @@ type handler struct {
 }
 
 // Enabled implements slog.Handler.
-func (h *handler) Enabled(ctx context.Context, l slog.Level) bool { return h.next.Enabled(ctx, l) }
+func (h *rateLimitHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return h.next.Enabled(ctx, l)
+}
 
 // WithAttrs implements slog.Handler.
-func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &handler{shared: h.shared, next: h.next.WithAttrs(attrs), account: cmp.Or(accountFromAttrs(attrs),
+func (h *rateLimitHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &rateLimitHandler{shared: h.shared, next: h.next.WithAttrs(attrs), account: cmp.Or(accountFromAttrs(attrs),
 		h.account)}
 }
 
 // WithGroup implements slog.Handler.
-func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{shared: h.shared, next: h.next.WithGroup(name), account: h.account}
+func (h *rateLimitHandler) WithGroup(name string) slog.Handler {
+	return &rateLimitHandler{shared: h.shared, next: h.next.WithGroup(name), account: h.account}
 }
 
 func accountFromAttrs(attrs []slog.Attr) string {
@@ -130,7 +132,7 @@ func accountFromAttrs(attrs []slog.Attr) string {
 }
 
 // Handle implements slog.Handler.
-func (h *handler) Handle(ctx context.Context, r slog.Record) error {
+func (h *rateLimitHandler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelInfo || slices.Contains(h.shared.neverSuppressed, r.Message) {
 		return h.next.Handle(ctx, r)
 	}
@@ -142,17 +144,17 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		}
 		return a.Key != "account"
 	})
-	for _, suppressed := range h.shared.sweep(now, key) {
+	for _, suppressed := range h.shared.removeExpiredCounters(now, key) {
 		summary := slog.NewRecord(now, suppressed.level, suppressed.message, 0)
 		if suppressed.account != "" {
 			summary.AddAttrs(slog.String("account", suppressed.account))
 		}
 		summary.AddAttrs(slog.Int("held_back", suppressed.suppressed))
-		if err := h.shared.root.Handle(ctx, summary); err != nil {
+		if err := h.shared.rootHandler.Handle(ctx, summary); err != nil {
 			return err
 		}
 	}
-	write, suppressed := h.shared.admit(now, key)
+	write, suppressed := h.shared.checkRateLimit(now, key)
 	if !write {
 		return nil
 	}
@@ -163,7 +165,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // admit reports whether a line may be written, and how many similar lines were suppressed before it.
-func (c *sharedState) admit(now time.Time, key messageKey) (write bool, suppressed int) {
+func (c *sharedState) checkRateLimit(now time.Time, key messageKey) (write bool, suppressed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.counters[key]
@@ -194,7 +196,7 @@ type suppressedSummary struct {
 
 // sweep removes expired counters, at most once per window, and returns their counts of suppressed lines. It keeps the
 // counter for skip, which is the line about to be written.
-func (c *sharedState) sweep(now time.Time, skip messageKey) (suppressed []suppressedSummary) {
+func (c *sharedState) removeExpiredCounters(now time.Time, skip messageKey) (suppressed []suppressedSummary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now.Sub(c.lastSweepAt) < rateLimitWindow {
@@ -223,7 +225,7 @@ func ControlOf(log *slog.Logger) *Control {
 	if log == nil {
 		return nil
 	}
-	if h, ok := log.Handler().(*handler); ok {
+	if h, ok := log.Handler().(*rateLimitHandler); ok {
 		return &Control{h.shared}
 	}
 	return nil

@@ -59,7 +59,7 @@ func Pin(c *x509.Certificate) string {
 // Each message type has its own prefix, so that a signature for one purpose is never valid for another.
 const (
 	challengePrefix = "fairlead bridge challenge v1"
-	answerPrefix    = "fairlead agent proof v1"
+	responsePrefix  = "fairlead agent proof v1"
 )
 
 // Challenge returns the message that a bridge signs.
@@ -69,7 +69,7 @@ func Challenge(agentNonce, bridgeNonce []byte, session string) []byte {
 
 // ChallengeResponse returns the message that an agent signs. pin is the agent's pin of the bridge CA.
 func ChallengeResponse(agentNonce, bridgeNonce []byte, session, pin string) []byte {
-	return encodeMessage(answerPrefix, agentNonce, bridgeNonce, []byte(session), []byte(pin))
+	return encodeMessage(responsePrefix, agentNonce, bridgeNonce, []byte(session), []byte(pin))
 }
 
 // encodeMessage concatenates length-prefixed fields, so that different field lists never have the same encoding.

@@ -86,9 +86,9 @@ func (h *History) recordEnd(e operationRecord) {
 	switch {
 	case row.SecretFree:
 	case row.Outcome == "failed":
-		row.Reason = redact.Failure(e.outcome.GetFailures()[0])
+		row.Reason = redact.FailureMessage(e.outcome.GetFailures()[0])
 	default:
-		row.Reason = redact.StoredReason(row.Outcome, row.Reason)
+		row.Reason = redact.HistoryReason(row.Outcome, row.Reason)
 	}
 	row.Server = time.Duration(e.outcome.GetDurationMs()) * time.Millisecond
 	row.Waited, row.Begun, row.Ended = e.timeline()

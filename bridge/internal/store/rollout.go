@@ -124,7 +124,7 @@ func (s *Store) LegacyMemberResults(ctx context.Context, id string) (results []L
 			var redacted bool
 			err := rows.Scan(&p.Account, &p.Problem, &verb, &target, &redacted)
 			if !redacted && redact.MayHaveTouchedSecret(verb, target) {
-				p.Problem = redact.StoredProblem(p.Problem)
+				p.Problem = redact.MemberError(p.Problem)
 			}
 			results = append(results, p)
 			return err

@@ -22,7 +22,7 @@ func (o *Operation) redactedReason() string {
 	if o.SecretFree || !redact.MayHaveTouchedSecret(o.Verb, o.Target) {
 		return o.Reason
 	}
-	return redact.StoredReason(o.Outcome, o.Reason)
+	return redact.HistoryReason(o.Outcome, o.Reason)
 }
 
 // ScrubOperations redacts the reasons in the operation history, and returns how many rows it changed.
@@ -143,7 +143,7 @@ func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err e
 			return err
 		})
 	for i := 0; i < len(results) && err == nil; i++ {
-		if problem := redact.StoredProblem(results[i].Problem); problem != results[i].Problem {
+		if problem := redact.MemberError(results[i].Problem); problem != results[i].Problem {
 			var n int
 			n, err = execRowsAffected(ctx, s.db,
 				`UPDATE fairlead_group_part SET problem = ? WHERE id = ? AND account = ? AND problem = ?`,
@@ -162,10 +162,10 @@ func redactPlan(plan string) string {
 		return "invalid"
 	}
 	message, _ := fields["said"].(string)
-	if redact.Summary(message) == message {
+	if redact.GroupChangeError(message) == message {
 		return plan
 	}
-	fields["said"] = redact.Summary(message)
+	fields["said"] = redact.GroupChangeError(message)
 	redacted, _ := json.Marshal(fields) // Values that were decoded from JSON can always be encoded.
 	return string(redacted)
 }

@@ -68,7 +68,7 @@ func (a *memberResult) problem(op *linkv1.Operation, secret bool) rollout.Proble
 	p := rollout.Problem{Detail: a.message(op)}
 	p.Reason = truncate.Text(p.Detail, maxReasonLength)
 	if failures := a.outcome.GetFailures(); secret && a.err == nil && len(failures) > 0 {
-		p.Reason = redact.Failure(failures[0])
+		p.Reason = redact.FailureMessage(failures[0])
 	}
 	return p
 }

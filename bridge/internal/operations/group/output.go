@@ -59,7 +59,7 @@ func (g *Groups) encryptOutputs(id string, o *outputs) ([]byte, error) {
 		outcome := proto.CloneOf(step.outcome)
 		if step.secret {
 			if outcome.Notes = nil; len(outcome.GetWarnings()) > 0 {
-				outcome.Warnings = []string{redact.Warning}
+				outcome.Warnings = []string{redact.WarningMessage}
 			}
 		}
 		content, err := proto.Marshal(outcome)
