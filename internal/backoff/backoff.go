@@ -16,8 +16,8 @@ type Backoff struct {
 	failures int
 }
 
-// Next records a failure and returns the delay before the next attempt: between half and all of Base·2ⁿ, and at most
-// Max.
+// Next records a failure and returns the delay before the next attempt. The upper bound starts at Base and doubles with
+// each failure, up to Max. The delay is a random value between half of that bound and the bound.
 func (b *Backoff) Next() time.Duration {
 	d := b.Base << min(b.failures, 16)
 	if d > b.Max || d <= 0 {

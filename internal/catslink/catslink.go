@@ -44,12 +44,12 @@ func (r Records) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
 	return ChangesToProto([]cats.Change{c})[0], true
 }
 
-// GroupToProto converts a group to its message.
+// GroupToProto converts a row group to its protobuf message.
 func GroupToProto(g cats.Group) *linkv1.Group {
 	return &linkv1.Group{Type: string(g.Type), RelType: string(g.RelType)}
 }
 
-// GroupFromProto converts a message to a group.
+// GroupFromProto converts a protobuf message to a row group.
 func GroupFromProto(g *linkv1.Group) cats.Group {
 	return cats.Group{Type: cats.Type(g.GetType()), RelType: cats.Type(g.GetRelType())}
 }

@@ -59,7 +59,7 @@ var azureAuthorities = map[string]string{
 	"azurechinacloud":        azureChinaAuthority,
 }
 
-// principal is an application ID and its credentials, read from one set of variables.
+// servicePrincipal is an application ID and its credentials, read from one set of variables.
 type servicePrincipal struct{ clientID, secret, certificate string }
 
 func (p servicePrincipal) isComplete() bool {
@@ -113,9 +113,9 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 		a.Authority = cmp.Or(host, a.Authority)
 		return a
 	}
-	// kubelogin reads AZURE_AUTHORITY_HOST only for workload identities. Here it also sets a custom host for the other
-	// login methods. A standard host does not override Environment: in a pod with a workload identity, the variable
-	// names the pod's cloud, and the cluster may be in another cloud.
+	// kubelogin reads AZURE_AUTHORITY_HOST only for workload identities. This package also uses the variable as a
+	// custom host for the other login methods. A standard Azure host does not override Environment, because in a pod
+	// with a workload identity the variable names the pod's cloud, and the cluster may be in another cloud.
 	isStandardHost := slices.Contains([]string{azurePublicAuthority, azureGovernmentAuthority, azureChinaAuthority},
 		strings.TrimSuffix(host, "/"))
 	if a.Authority == "" && (!isStandardHost || a.Environment == "") {
@@ -124,8 +124,8 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 	return a
 }
 
-// principals returns the candidate principals in order of precedence: from the kubeconfig's variables, from the
-// process's variables, and from the arguments.
+// candidatePrincipals returns the candidate principals in order of precedence: from the kubeconfig's variables, from
+// the process's variables, and from the arguments.
 func (a AKS) candidatePrincipals(process EnvLookup, variableSets [][3]string) []servicePrincipal {
 	variableSets = slices.Clone(variableSets)
 	slices.SortStableFunc(variableSets, func(x, y [3]string) int {
@@ -145,9 +145,10 @@ func (a AKS) candidatePrincipals(process EnvLookup, variableSets [][3]string) []
 	return append(all, servicePrincipal{a.ClientID, a.Secret, a.Certificate})
 }
 
-// withPrincipal selects the first principal that has both an ID and credentials. kubelogin resolves each value
-// separately, so in a pod with a workload identity it sends that AZURE_CLIENT_ID with the secret of another
-// application. withPrincipal merges values that way only if no principal is complete, or for other login methods.
+// withPrincipal returns a copy of a that uses the first service principal with both an ID and credentials. If no
+// principal is complete, or for other login methods, it takes each value from the first principal that has it.
+// kubelogin always does the latter, so in a pod with a workload identity it can send the pod's AZURE_CLIENT_ID with the
+// secret of another application.
 func (a AKS) withPrincipal(all []servicePrincipal) AKS {
 	var chosen servicePrincipal
 	if i := slices.IndexFunc(all, servicePrincipal.isComplete); i >= 0 && a.Login == LoginServicePrincipal {

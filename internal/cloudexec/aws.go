@@ -25,7 +25,7 @@ var awsUnsupportedPrefixes = []string{"AWS_CONTAINER_", "AWS_ENDPOINT_URL", "AWS
 	"AWS_LOGIN_CACHE_DIRECTORY",
 	"AWS_CREDENTIAL_FILE", "SSL_CERT_DIR"}
 
-// cliSessionName is the role session name that the AWS CLI uses (awscli/customizations/eks/get_token.py).
+// awsCLISessionName is the role session name that the AWS CLI uses (awscli/customizations/eks/get_token.py).
 const awsCLISessionName = "EKSGetTokenAuth"
 
 // parseAWSCLI parses `aws eks get-token`.

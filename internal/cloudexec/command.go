@@ -19,22 +19,23 @@ type Command struct {
 	Name        string
 	Arguments   []string
 	Environment Environment
-	// UntrustedSource describes the kubeconfig, for error messages, if its author may not reference files or URLs. Such
-	// references could send the agent's files or keys to the author. It is empty for a trusted kubeconfig.
+	// UntrustedSource is empty for a trusted kubeconfig. Otherwise it describes where the kubeconfig came from, for
+	// error messages. An untrusted kubeconfig may not reference files or URLs, because that could send the agent's
+	// files or keys to its author.
 	UntrustedSource string
 }
 
 // SecretStoreSource is the Command.UntrustedSource of a kubeconfig from a secret store.
 const SecretStoreSource = "a kubeconfig from a secret store"
 
-// program describes a supported exec plugin.
+// execPlugin describes a supported exec plugin.
 type execPlugin struct {
 	// usage is shown in errors about unsupported arguments.
 	usage string
 	// variables are the supported environment variables.
 	variables map[string]valueKind
-	// unsupportedPrefixes match variables that would change the token but are not supported. Variables in neither list
-	// do not affect the token.
+	// unsupportedPrefixes match variables that would change the token but are not supported. A variable that is in
+	// neither variables nor unsupportedPrefixes does not affect the token.
 	unsupportedPrefixes []string
 	parse               func(Command, EnvLookup) (Request, error)
 }
@@ -72,8 +73,8 @@ func (c Command) IsSupported() bool {
 func (c Command) programName() string { return filepath.Base(strings.TrimSuffix(c.Name, ".exe")) }
 
 // Parse returns the token request that a supported command would make. process looks up the variables that the
-// kubeconfig does not set. If process is nil, those variables are unknown, and values that they could supply are not
-// required.
+// kubeconfig does not set. Pass nil if the agent's environment is unknown, as on a bridge. Parse then accepts a command
+// that omits values which the environment could supply.
 func (c Command) Parse(process EnvLookup) (Request, error) {
 	name := c.programName()
 	prog := supportedPlugins[name]
@@ -89,7 +90,8 @@ func (c Command) Parse(process EnvLookup) (Request, error) {
 	return request, err
 }
 
-// UnsupportedError reports an argument or variable that is unsupported or not allowed. The real program may support it.
+// UnsupportedError reports an argument or variable that this package does not support or allow. The real exec plugin
+// may support it.
 type UnsupportedError struct{ reason string }
 
 // Error implements error.
@@ -172,8 +174,8 @@ func requireFalse(text string) error {
 	return nil
 }
 
-// parseCommand parses the arguments of c, and requires exactly the listed positional arguments. It replaces the
-// parser's errors, because they quote values.
+// parseCommand parses the arguments of c, and requires exactly the listed positional arguments. It replaces pflag's
+// errors, because they quote argument values, which may be secrets.
 func (a flagSet) parseCommand(c Command, positional ...string) error {
 	var (
 		unknown   *pflag.NotExistError
@@ -200,8 +202,8 @@ func (a flagSet) parseCommand(c Command, positional ...string) error {
 	return err
 }
 
-// flagDisplayName returns name with its dashes. For a short flag, group is the argument that contains it, which may
-// include a value.
+// flagDisplayName returns name with its dashes. group is pflag's list of shorthand letters, which is non-empty only for
+// a short flag. It is never displayed, because it may include the flag's value.
 func flagDisplayName(name, group string) string {
 	if group != "" {
 		return "-" + name

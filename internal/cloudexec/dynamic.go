@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// dynamicSource is the Command.UntrustedSource of a dynamic account's kubeconfig.
+// dynamicAccountSource is the Command.UntrustedSource of a dynamic account's kubeconfig.
 const dynamicAccountSource = "a dynamic account's kubeconfig"
 
 // UnsupportedHint explains how to fix a dynamic account whose kubeconfig has a command that agents do not support.
@@ -27,9 +27,9 @@ type TokenPolicy struct {
 }
 
 // CheckDynamic returns the conditions under which an agent may fetch tokens for the command in a dynamic account's
-// kubeconfig, or an error if it may not. A user who can add accounts must not be able to send a token for the agent's
-// identity to their own server. Both bridges and agents call CheckDynamic, because an agent does not trust the bridge's
-// check.
+// kubeconfig. It returns an error if the agent may not fetch them at all. The check prevents a user who can add
+// accounts from sending a token for the agent's identity to their own server. Both bridges and agents call
+// CheckDynamic, because an agent does not trust the bridge's check.
 func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
 	policy, err := computeTokenPolicy(c)
 	if err != nil {
@@ -53,7 +53,8 @@ func computeTokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 	if !command.IsSupported() {
 		return TokenPolicy{}, errors.New(dynamicAccountSource + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
 	}
-	// A proxy cannot see the token, but agents may connect only to the hosts that accounts.dynamic.servers allows.
+	// Reject proxies. A proxy cannot see the token, but it would let the agent connect to a host that
+	// accounts.dynamic.servers does not allow.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
 			return TokenPolicy{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamicAccountSource)
@@ -73,11 +74,11 @@ func computeTokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 	return TokenPolicy{RequiresAllowlist: !isProviderServer}, nil
 }
 
-// provider is the cloud provider that hosts the API servers for a command.
+// cloudProvider is the cloud provider that hosts the API servers for a command.
 type cloudProvider struct {
 	name string
-	// serverPattern matches host names that only the provider can own. Customers control other names in the same
-	// domains, such as function URLs (on.aws) and gateways (execute-api.REGION.api.aws).
+	// serverPattern matches host names that only the provider can own. It cannot match whole domains, because customers
+	// control other names in them, such as function URLs (on.aws) and gateways (execute-api.REGION.api.aws).
 	serverPattern *regexp.Regexp
 	// serverDescription describes serverPattern in error messages.
 	serverDescription string
@@ -107,8 +108,8 @@ func (r Request) provider() cloudProvider {
 }
 
 // isProviderServer reports whether the host name proves that the server belongs to the cloud provider. It returns an
-// error if the connection settings could expose tokens to someone else, or if an EKS or AKS server has another host
-// name.
+// error if the connection settings could expose tokens to someone else. A host name that does not match is an error for
+// EKS and AKS, but not for GKE, whose servers may be IP addresses.
 func (r Request) isProviderServer(c *kubeconfig.Cluster) (bool, error) {
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {

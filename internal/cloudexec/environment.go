@@ -8,8 +8,9 @@ import (
 )
 
 // Environment holds the variables that a kubeconfig sets for its command (exec.env). They override the process's
-// variables, as they would for the real command. If a setting has several names (AWS_REGION, AWS_DEFAULT_REGION), any
-// of them in the kubeconfig overrides all of them in the process, because one agent process serves many clusters.
+// variables, as they would for the real command. Some settings have several names, such as AWS_REGION and
+// AWS_DEFAULT_REGION. If the kubeconfig sets any one of the names, the process's values for all of them are ignored,
+// because one agent process serves many clusters.
 type Environment map[string]string
 
 // Has reports whether any of the variables has a non-empty value.
@@ -26,7 +27,7 @@ func (e Environment) Digest() [sha256.Size]byte {
 	return sha256.Sum256(all)
 }
 
-// EnvLookup returns a variable of the process that acts for the command, or "" if the variable is not set.
+// EnvLookup returns an environment variable of the process that fetches the token, or "" if the variable is not set.
 type EnvLookup func(name string) string
 
 // Lookup returns the first non-empty value of the variables, from the kubeconfig or else from the process. An empty

@@ -1,15 +1,15 @@
 package cloudexec
 
-// googleVariables are the variables of gke-gcloud-auth-plugin (k8s.io/cloud-provider-gcp v0.0.0-20250326051131), of
-// gcloud, which the plugin runs, and of Google's library.
+// googleVariables are the variables that affect the token of gke-gcloud-auth-plugin (k8s.io/cloud-provider-gcp
+// v0.0.0-20250326051131). They are read by the plugin, by gcloud, which the plugin runs, or by Google's client library.
 var googleVariables = map[string]valueKind{
 	"GOOGLE_APPLICATION_CREDENTIALS": fileValue, "CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE": fileValue,
 	"CLOUDSDK_AUTH_ACCESS_TOKEN": plainValue, "CLOUDSDK_AUTH_ACCESS_TOKEN_FILE": fileValue,
 	"CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT": plainValue, "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS": urlValue,
 }
 
-// googleUnsupportedPrefixes match variables that select a gcloud account, whose files only gcloud can read, or that
-// change how Google's APIs are reached.
+// googleUnsupportedPrefixes match two kinds of unsupported variables. Some select a gcloud account, whose files only
+// gcloud can read. The others change how Google's APIs are reached.
 var googleUnsupportedPrefixes = []string{"CLOUDSDK_CONFIG", "CLOUDSDK_ACTIVE_CONFIG_NAME", "CLOUDSDK_CORE_ACCOUNT",
 	"CLOUDSDK_AUTH_",
 	"CLOUDSDK_API_ENDPOINT_OVERRIDES_", "CLOUDSDK_PROXY_", "CLOUDSDK_CORE_CUSTOM_CA_CERTS_FILE",

@@ -6,7 +6,7 @@ const (
 )
 
 func checkDeployment(w *workload) Status {
-	// This check comes first, because the conditions may describe an older generation.
+	// Check the generation first, because the conditions may describe an older generation.
 	if !w.generationObserved() {
 		return progressing(reasonNotObserved)
 	}
@@ -62,7 +62,7 @@ func checkStatefulSet(w *workload) Status {
 	case !w.generationObserved():
 		return progressing(reasonNotObserved)
 	case strategy.Type == strategyOnDelete:
-		// The controller replaces no pods, so their readiness says nothing about the change.
+		// With OnDelete, the controller does not replace pods, so pod readiness is unrelated to the update.
 		return healthy()
 	case s.ReadyReplicas < desired || s.Replicas < desired:
 		return podsProgressing(min(s.ReadyReplicas, s.Replicas), desired, "ready")
@@ -88,7 +88,7 @@ func checkDaemonSet(w *workload) Status {
 	case !w.generationObserved():
 		return progressing(reasonNotObserved)
 	case w.Spec.UpdateStrategy.Type == strategyOnDelete:
-		// The controller replaces no pods, so their readiness says nothing about the change.
+		// With OnDelete, the controller does not replace pods, so pod readiness is unrelated to the update.
 		return healthy()
 	case s.CurrentNumberScheduled < desired:
 		return podsProgressing(s.CurrentNumberScheduled, desired, "scheduled")
@@ -106,8 +106,8 @@ func podsProgressing(count, desired int64, state string) Status {
 	return progressing("%d of %d pods are %s", count, desired, state)
 }
 
-// withReplicaFailure adds why the controller cannot create pods, such as an exceeded quota, to a Progressing status.
-// The controller retries, so the condition is not a failure.
+// withReplicaFailure appends the message of the ReplicaFailure condition, such as an exceeded quota, to a Progressing
+// status. The status does not become Failed, because the controller keeps retrying.
 func withReplicaFailure(w *workload, status Status) Status {
 	if c := w.condition("ReplicaFailure"); c.Status == "True" && status.State == Progressing {
 		return progressing("%s", joinDetails(status.Reason, c.Message))

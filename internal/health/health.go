@@ -39,7 +39,7 @@ type Status struct {
 	Reason string
 }
 
-// maxReasonLength is the limit in characters for a reason, which can quote a message of any length from the object.
+// maxReasonLength limits a reason, in characters, because a reason can quote a message of any length from the object.
 const maxReasonLength = 240
 
 // HasRule reports whether Check reads the status of this kind. Objects of all other kinds are always Healthy.

@@ -24,10 +24,10 @@ func (c *connTracker) onStateChange(conn net.Conn, state http.ConnState) {
 	switch evicted := c.recordState(conn, state); evicted {
 	case nil:
 	case conn:
-		_ = conn.Close() // No goroutine is reading from the connection yet.
+		_ = conn.Close() // Close the new connection directly, because no goroutine is reading from it yet.
 	default:
-		// Expire the read, so that the connection's own goroutine closes it. Closing can be slow, and must not block
-		// other connections.
+		// Set a read deadline in the past, so that the evicted connection's own goroutine closes it. Closing can be
+		// slow, and must not block other connections.
 		_ = evicted.SetReadDeadline(time.Unix(1, 0))
 	}
 }

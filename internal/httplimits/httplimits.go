@@ -56,10 +56,10 @@ func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 			}
 			r.Body = limited
 		}
-		// The last buffered data is written after the handler returns.
+		// Set a final write deadline, because net/http writes the last buffered data after the handler returns.
 		defer func() { _ = controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) }()
 		if c.draining.Load() && r.ProtoMajor == 1 {
-			w.Header().Set("Connection", "close") // This sends the client's next request to another server.
+			w.Header().Set("Connection", "close") // Make the client reconnect, which takes it to another server.
 		}
 		next.ServeHTTP(&deadlineWriter{ResponseWriter: w, controller: controller}, r)
 	})
@@ -116,7 +116,8 @@ func (b *deadlineBody) Read(p []byte) (int, error) {
 	}
 	_ = b.controller.SetReadDeadline(deadline)
 	n, err := b.ReadCloser.Read(p)
-	// After the body, net/http keeps reading to detect a disconnect, and would mistake an expired deadline for one.
+	// Clear the deadline when it is no longer needed. After the body ends, net/http keeps reading to detect a
+	// disconnect, and would mistake an expired deadline for one.
 	if errors.Is(err, io.EOF) || !b.drainedByServer {
 		_ = b.controller.SetReadDeadline(time.Time{})
 	}

@@ -53,7 +53,7 @@ func serveWithGrace(ctx context.Context, server *http.Server, listener net.Liste
 		}
 		err = errors.Join(err, server.Close())
 	}
-	<-done // Serve fails because the listener is closed.
+	<-done // server.Serve returns because the listener is closed.
 	return err
 }
 
@@ -71,7 +71,7 @@ func (c *connTracker) waitForIdle(ctx context.Context, gracePeriod time.Duration
 	}
 }
 
-// isIdle reports whether every connection has been idle for gracePeriod, counting from start at the earliest.
+// isIdle reports whether every connection has been idle for gracePeriod. Idle time before start does not count.
 func (c *connTracker) isIdle(start time.Time, gracePeriod time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

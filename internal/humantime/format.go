@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Short formats a duration in a single unit, for tables. It uses a larger unit only from two of that unit, so that
-// truncation drops less than half of the duration.
+// Short formats a duration in a single unit, for tables. It switches to minutes at 2m, to hours at 2h and to days at
+// 2d, so that truncation drops less than half of the duration.
 func Short(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -25,8 +25,8 @@ func Short(d time.Duration) string {
 // Ago formats the time from t to now, such as "4m ago".
 func Ago(t, now time.Time) string { return Short(now.Sub(t)) + " ago" }
 
-// Rounded is like Short, but rounds to the nearest unit. Use it for the time that remains, so that a deadline which was
-// just set three hours ahead reads "3h".
+// Rounded is like Short, but rounds to the nearest unit. Use it for remaining time, so that a deadline that was just
+// set three hours ahead shows as "3h" instead of "2h".
 func Rounded(d time.Duration) string {
 	unit := day
 	switch {

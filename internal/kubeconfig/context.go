@@ -145,8 +145,8 @@ func (f *File) Context(name string) (*Context, error) {
 	return c, nil
 }
 
-// spellingHint returns the note about a misspelled key, which explains why the key is missing. It returns "" if there
-// is no such note.
+// spellingHint returns the warning about a misspelling of key, for use in the error that reports the key as missing. It
+// returns "" if there is no such warning.
 func (f *File) spellingHint(key string) string {
 	for _, n := range f.Notes {
 		if strings.HasSuffix(n, "the correct spelling is "+key) {
@@ -231,7 +231,7 @@ func (d decoder) decodeExtensions(n *yaml.Node, c *Cluster) error {
 			c.ExecConfig, err = json.Marshal(value)
 		}
 		if err != nil {
-			// The original error may quote the content.
+			// Do not wrap err, because it may quote the extension's content.
 			return errors.New("cannot parse the extension " + ExecExtension)
 		}
 	}

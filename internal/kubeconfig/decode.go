@@ -85,8 +85,8 @@ type lineError struct{ error }
 
 func (l *lineError) Unwrap() error { return l.error }
 
-// noteMisspelledKey adds a note if an unknown key differs from a known key only in case, dashes or underscores. The key
-// is ignored, as in kubectl.
+// warnIfMisspelled adds a warning if an unknown key differs from a known key only in case, dashes or underscores. The
+// key is ignored, as in kubectl.
 func (d decoder) warnIfMisspelled(m yamltree.Key, targets fieldTargets) {
 	normalize := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
 	for key := range targets {

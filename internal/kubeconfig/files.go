@@ -86,7 +86,7 @@ func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Field, err)
 		}
-		// A certificate file may have comments in any encoding.
+		// Keep the raw content if it cannot be decoded, because a certificate file may have comments in any encoding.
 		if decoded, err := textfile.Decode(content); err == nil {
 			content = decoded
 		}
@@ -97,8 +97,8 @@ func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
 	return nil
 }
 
-// InlineMalformedFiles inlines the normalized content of files that clients could not read as they are: files with a
-// byte-order mark or in UTF-16, and wrapped tokens.
+// InlineMalformedFiles replaces references to files that Kubernetes clients cannot read with their normalized content.
+// It applies to files with a byte-order mark, files in UTF-16, and tokens that are wrapped over several lines.
 func (c *Context) InlineMalformedFiles() error {
 	for _, r := range c.FileReferences() {
 		content, err := os.ReadFile(r.Path)
@@ -111,7 +111,7 @@ func (c *Context) InlineMalformedFiles() error {
 			token, err = ParseToken(content)
 			decoded = []byte(token)
 		} else if err != nil {
-			continue // A certificate file may have comments in any encoding.
+			continue // Keep the reference: a certificate may have comments in any encoding.
 		}
 		if err == nil && !bytes.Equal(bytes.TrimSpace(decoded), bytes.TrimSpace(content)) {
 			err = r.inline(decoded)

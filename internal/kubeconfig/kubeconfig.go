@@ -35,7 +35,7 @@ type File struct {
 	clusters, users, contexts []namedEntry
 }
 
-// entry is a named cluster, user or context.
+// namedEntry is a named cluster, user or context.
 type namedEntry struct {
 	name string
 	line int
@@ -122,7 +122,7 @@ func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
 // parseAsKubectl is the fallback for input that only kubectl's parser accepts. The result has no line numbers.
 func parseAsKubectl(text []byte) (*yaml.Node, error) {
 	var decoded any
-	if json.Unmarshal(text, &decoded) == nil { // YAML does not support all JSON escapes.
+	if json.Unmarshal(text, &decoded) == nil { // Re-encode JSON, because YAML lacks some JSON escapes.
 		text, _ = json.Marshal(decoded)
 	}
 	converted, err := kubectls.YAMLToJSON(text)
@@ -186,8 +186,8 @@ func syntaxError(text []byte, err error) error {
 	return fmt.Errorf("line %s: %s", match[1], match[2])
 }
 
-// findMissingSpace describes the first typo such as "name:prod", or returns "". Parsers report that typo on another
-// line.
+// findMissingSpace returns an error message for the first key that has no space after its colon, such as "name:prod".
+// It returns "" if there is none. YAML parsers report this typo on the wrong line.
 func findMissingSpace(text []byte) string {
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if match := missingSpacePattern.FindSubmatch(line); match != nil && kubeconfigKeys[string(match[1])] {
@@ -201,7 +201,7 @@ func findMissingSpace(text []byte) string {
 	return ""
 }
 
-// knownKeys are the keys that findMissingSpace checks.
+// kubeconfigKeys are the keys that findMissingSpace checks.
 var kubeconfigKeys = map[string]bool{
 	"apiVersion": true, "kind": true, "current-context": true, "clusters": true, "users": true, "contexts": true,
 	"cluster": true, "user": true, "context": true,

@@ -15,11 +15,12 @@ const (
 	reasonUnknownKind = "UnknownKind"
 	reasonUnreachable = "Unreachable"
 
-	// Warning replaces the warnings of an operation that succeeded.
+	// WarningMessage replaces the warnings of an operation that succeeded.
 	WarningMessage = "Warning " + omittedNotice
 )
 
-// fixedMessage is the allow list: it returns the only text that is stored for a failure with the given reason.
+// fixedMessage returns the text to store for a failure with the given status reason. Its cases are the allow list; any
+// other reason is stored as "Error".
 func fixedMessage(reason string) string {
 	switch reason {
 	case reasonUnknownKind, reasonUnreachable,
@@ -32,7 +33,7 @@ func fixedMessage(reason string) string {
 	return reasonError + " " + omittedNotice
 }
 
-// Failure returns the message to store for a failure of an operation that may touch a Secret.
+// FailureMessage returns the message to store for a failure of an operation that may touch a Secret.
 func FailureMessage(f *linkv1.Failure) string {
 	switch f.GetCause() {
 	case linkv1.Failure_CAUSE_UNKNOWN_KIND:
@@ -44,9 +45,9 @@ func FailureMessage(f *linkv1.Failure) string {
 	}
 }
 
-// StoredReason redacts the reason in a history row of an operation that may have touched a Secret.
+// HistoryReason redacts the reason in a history row of an operation that may have touched a Secret.
 func HistoryReason(outcome, reason string) string {
-	// The reasons of these outcomes are written by the bridge or the agent and never quote the cluster.
+	// For these outcomes, the bridge or the agent writes the reason, so it never quotes a message from the cluster.
 	safeOutcomes := []string{"absent", "caller gone", "cancelled", "not_started", "refused", "result_lost", "unknown"}
 	switch {
 	case reason == "" || slices.Contains(safeOutcomes, outcome):
@@ -58,10 +59,11 @@ func HistoryReason(outcome, reason string) string {
 	return fixedMessage(status)
 }
 
-// unconfirmedMessage replaces a member's problem that is not recognized, which includes an unknown result.
+// unknownResultMessage replaces a group member's error that is not recognized. That includes errors for operations
+// whose result is unknown.
 const unknownResultMessage = "Failed or unknown result, check the resource " + omittedNotice
 
-// StoredProblem redacts a member's problem in the journal of a group change that may have touched a Secret.
+// MemberError redacts a group member's error for the journal of a group change that may have touched a Secret.
 func MemberError(problem string) string {
 	status, _, _ := strings.Cut(problem, " ")
 	if problem == "" || problem == fixedMessage(status) {
@@ -74,8 +76,9 @@ func MemberError(problem string) string {
 	return unknownResultMessage
 }
 
-// Summary redacts the error of a group change that may have touched a Secret. The first line is the bridge's own and
-// says how many clusters have the change. The lines after it quote the members.
+// GroupChangeError redacts the error of a group change that may have touched a Secret. It keeps the first line, which
+// the bridge wrote and which counts the clusters that have the change. It removes the other lines, which quote the
+// members' errors.
 func GroupChangeError(message string) string {
 	if first, _, more := strings.Cut(message, "\n"); more {
 		return first + "\n  " + omittedNotice

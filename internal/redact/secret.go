@@ -13,7 +13,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// secretKindField also matches a Secret that is embedded in another resource, such as a template.
+// secretKindPattern matches "kind: Secret" in YAML or JSON, even if the Secret is embedded in another resource, such as
+// a template.
 var secretKindPattern = regexp.MustCompile(`kind["']?\s*:\s*["']?Secret\b`)
 
 // MayTouchSecret reports whether op may read or write a Secret. It returns true if the kind cannot be determined.
@@ -55,8 +56,8 @@ func MayTouchSecret(op *linkv1.Operation) bool {
 	return true
 }
 
-// MayHaveTouchedSecret is MayTouchSecret for a stored row, which has only a verb and a target. The target of an
-// operation with manifests names only the first document, so such a row never rules out a Secret.
+// MayHaveTouchedSecret is like MayTouchSecret, but takes the verb and target that the history stores. It always returns
+// true for an operation with manifests, because the target names only the first document.
 func MayHaveTouchedSecret(verb, target string) bool {
 	switch verb {
 	case "get", "list", "delete", "patch", "scale", "logs", "top",
@@ -66,8 +67,8 @@ func MayHaveTouchedSecret(verb, target string) bool {
 	return true
 }
 
-// mayNameSecret reports whether text is empty or has a spelling of the kind: "secrets", "v1/Secret", "secrets.v1.",
-// "secret/name", "configmap,secret".
+// mayNameSecret reports whether text is empty or names the Secret kind in any form, such as "secrets", "v1/Secret",
+// "secrets.v1.", "secret/name" or "configmap,secret".
 func mayNameSecret(text string) bool {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
 		return strings.ContainsRune(",/ \t\r\n", r)
@@ -78,7 +79,8 @@ func mayNameSecret(text string) bool {
 	})
 }
 
-// manifestsMayHoldSecret splits and decodes documents with the decoder that the agent uses, so both see the same kinds.
+// manifestsMayHoldSecret reports whether the manifests may contain a Secret. It uses the same decoder as the agent, so
+// that both find the same kinds.
 func manifestsMayHoldSecret(manifests []byte) bool {
 	if secretKindPattern.Match(manifests) {
 		return true

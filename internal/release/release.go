@@ -7,16 +7,17 @@ import (
 	"strings"
 )
 
-// Version is the release that this source tree builds. It is written nowhere else.
+// Version is the release that this source tree builds. This is the only place that defines it.
 const Version = "0.3.0"
 
-// The manifests in the repository use these values in place of a registry and a version. Nothing is published there.
+// The manifests in the repository use these placeholders for the registry and the version. No images are published
+// under them.
 const (
 	PlaceholderRegistry = "ghcr.io/fairlead"
 	PlaceholderVersion  = "0.0.0-dev"
 )
 
-// The names of the images, below a registry.
+// These are the image names, without the registry prefix.
 const (
 	AgentImage  = "fairlead-agent"
 	BridgeImage = "fairlead-bridge"
@@ -34,7 +35,8 @@ func Stamp(manifest, registry string) string {
 	return strings.NewReplacer(PlaceholderRegistry, registry, PlaceholderVersion, Version).Replace(manifest)
 }
 
-// registryPattern is HOST[:PORT][/PATH] in the grammar of OCI references. It needs no quotes in YAML or a shell.
+// registryPattern matches HOST[:PORT][/PATH] in the grammar of OCI references. A matching value needs no quotes in YAML
+// or a shell.
 var registryPattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?(?::[0-9]{1,5})?` +
 	`(?:/[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*)*$`)
 

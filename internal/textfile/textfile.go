@@ -137,8 +137,8 @@ func decodeUTF32(content []byte, order binary.ByteOrder) ([]byte, error) {
 
 var byteOrderMark = []byte("\uFEFF")
 
-// normalizeLines converts line endings to "\n" and removes byte-order marks. A mark can begin any line where files were
-// concatenated.
+// normalizeLines converts line endings to "\n" and removes byte-order marks. It removes a mark at the start of any
+// line, because the text may consist of concatenated files.
 func normalizeLines(text []byte) []byte {
 	if !bytes.Contains(text, byteOrderMark) && !bytes.ContainsRune(text, '\r') {
 		return text

@@ -95,8 +95,8 @@ func replaceNoBreakSpaces(text []byte) []byte {
 
 var errorLinePattern = regexp.MustCompile(`^yaml: line (\d+): `)
 
-// syntaxError improves a parser error. The parser's line number can be off by one, and its message does not mention
-// invisible characters.
+// syntaxError converts a YAML parser error to one that names the cause if possible. It checks the adjacent lines too,
+// because the parser's line number can be off by one and its message does not mention invisible characters.
 func syntaxError(file string, text []byte, err error) error {
 	line := 1
 	if match := errorLinePattern.FindStringSubmatch(err.Error()); match != nil {

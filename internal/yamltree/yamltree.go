@@ -23,7 +23,7 @@ func IsNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag(
 // Key is an entry of a mapping, with aliases resolved. Name carries the source position of the key.
 type Key struct{ Name, Value *yaml.Node }
 
-// CaseSensitive is the fold function of Keys for mappings with case-sensitive keys.
+// CaseSensitive returns name unchanged. Pass it to Keys as the fold argument to compare keys case-sensitively.
 func CaseSensitive(name string) string { return name }
 
 // Keys returns the entries of a mapping: its own in order, and then the merged ones. Its own keys override merged keys,

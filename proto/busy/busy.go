@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Loop counts the busy seconds of one kind of loop, summed over concurrent instances. The loops of a process differ
-// only in a constant label, so that each package can register its own counter.
+// Loop counts the seconds that one kind of loop spends working, summed over its concurrent instances. All Loop counters
+// share a metric name and differ in a constant label, so that each package can register its own.
 type Loop struct{ prometheus.Counter }
 
 // New returns the counter PREFIX_loop_busy_seconds_total{loop}.

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// encodeBody encodes an object's row in the layout of Clouddriver's KubernetesCacheData. The row holds the
-// relationships that the object itself references, and the object as kubectl prints it, without managed fields or
-// Secret data. The result is valid until the next call.
+// encodeBody encodes an object's row in the layout of Clouddriver's KubernetesCacheData. The row holds the object as
+// kubectl prints it, without managed fields or Secret data. It also holds the relationships that the object itself
+// references. The result is valid until the next call.
 func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	e := &inv.encoder
 	e.out, e.keyStack, e.depth = e.out[:0], e.keyStack[:0], 0
@@ -48,8 +48,8 @@ func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	return e.out, nil
 }
 
-// logicalBody encodes the row of an application or cluster. It omits the expiry time that Clouddriver adds, which is
-// never read and would change the row on every poll.
+// encodeLogicalBody encodes the row of an application or cluster. It omits the expiry time that Clouddriver adds, which
+// is never read and would change the row on every poll.
 func encodeLogicalBody(account string, k Key) []byte {
 	e := &encoder{out: make([]byte, 0, 256)}
 	e.out = append(e.out, `{"attributes":{"name":`...)

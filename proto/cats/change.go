@@ -33,11 +33,11 @@ func (c Change) String() string {
 	return c.Kind.String() + " " + c.Key.String()
 }
 
-// Group identifies the rows of a type or, if RelType is set, the links from Type to RelType.
+// Group identifies a row group: the rows of Type or, if RelType is set, the links from Type to RelType.
 type Group struct{ Type, RelType Type }
 
-// Entry is one item of a group. For a row, Key is Key.Path and Hash is the first 64 bits of the body's SHA-256. For a
-// link, Key is its ID and Hash is 0.
+// Entry is one item of a row group. For a row, Key is Key.Path and Hash is the first 64 bits of the body's SHA-256. For
+// a link, Key is its ID and Hash is 0.
 type Entry struct {
 	Key  string
 	Hash uint64

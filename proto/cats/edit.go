@@ -40,8 +40,8 @@ func (e *changeTracker) trackLink(from, to *record) {
 	}
 }
 
-// trackEdge tracks the links that an edge between two records can produce. A membership edge produces only the reverse
-// link.
+// trackEdge saves the current state of the links that an edge between two records can produce. An edge to an
+// application or cluster produces only the reverse link.
 func (e *changeTracker) trackEdge(from, to *record, kind edgeKind) {
 	e.trackLink(to, from)
 	if kind != edgeApp && kind != edgeCluster && kind != edgeClusterApp {
@@ -149,14 +149,15 @@ func (inv *Inventory) setPresent(r *record, present bool) {
 	}
 }
 
-// refreshCollisions recomputes which of the records whose IDs collide with r is written.
+// refreshCollisions calls refreshWritten for each record whose ID collides with that of r. Only one of them may have a
+// row.
 func (inv *Inventory) refreshCollisions(r *record) {
 	for _, o := range r.table.foldedTables.collisions(r) {
 		inv.refreshWritten(o)
 	}
 }
 
-// refreshWritten recomputes whether a record's row is written, and updates its links and member counts.
+// refreshWritten recomputes whether a record has a row in the database, and updates its links and member counts.
 func (inv *Inventory) refreshWritten(r *record) {
 	written := r.present && !r.idTooLong && r.table.foldedTables.sortsFirstAmongCollisions(r)
 	if written == r.hasRow {
@@ -181,8 +182,9 @@ func (inv *Inventory) refreshWritten(r *record) {
 	}
 }
 
-// collectChanges returns the tracked changes and resets the tracker. Rows are sorted by key and followed by links,
-// sorted by ID. Row deletions come first, because a new row's ID may collide with a deleted ID in MySQL.
+// collectChanges returns the tracked changes and resets the tracker. Row changes come first, sorted by key, and link
+// changes follow, sorted by ID. Rows are deleted before others are written, because MySQL may treat a new row's ID as
+// equal to a deleted one.
 func (inv *Inventory) collectChanges() []Change {
 	e := &inv.tracker
 	var changes []Change
@@ -247,8 +249,8 @@ func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowSta
 	return changes
 }
 
-// storedBody returns a row's body if it is available without the object: for applications and clusters, and for rows
-// that were held back by an ID collision.
+// storedBody returns a row's body if it is available without the Kubernetes object, and nil otherwise. It is available
+// for applications, for clusters, and for rows that an ID collision kept from being written.
 func (inv *Inventory) storedBody(r *record) []byte {
 	if r.table.typ.isLogical() {
 		return encodeLogicalBody(inv.account, r.key())

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// tableFamily is a set of tables whose types differ only in case. MySQL cannot distinguish their IDs, so their rows can
-// collide.
+// caseFoldedTables is a set of tables whose types differ only in case. MySQL cannot distinguish their IDs, so their
+// rows can collide.
 type caseFoldedTables struct {
 	tables []*table
 	// byFoldedPath indexes records by folded path. It holds only the paths that may have a collision.
@@ -75,7 +75,8 @@ func (f *caseFoldedTables) addToIndex(r *record) {
 	r.inFoldIndex = true
 	collisions := f.byFoldedPath[folded]
 	if collisions == nil {
-		// A record with this canonical path has not needed an index entry until now.
+		// Records whose path is already in folded form are not indexed until they collide. Find such records and index
+		// them now.
 		for _, t := range f.tables {
 			if p := t.records[folded]; p != nil && p != r && p.present {
 				p.inFoldIndex = true
@@ -114,7 +115,7 @@ func (f *caseFoldedTables) collisions(r *record) []*record {
 	return f.byFoldedPath[Fold(r.entryKey())]
 }
 
-// isFirstCollision reports whether r sorts first, in byte order, among the records that collide with it.
+// sortsFirstAmongCollisions reports whether r sorts first, in byte order, among the records that collide with it.
 func (f *caseFoldedTables) sortsFirstAmongCollisions(r *record) bool {
 	for _, o := range f.collisions(r) {
 		if o != r && compareIDs(o, r) < 0 {

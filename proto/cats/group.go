@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Groups returns the inventory's groups in sorted order: the rows of each watched kind (even if empty), applications,
-// clusters, and every link group that has ever had a link.
+// Groups returns the inventory's row groups in sorted order: the rows of each watched kind (even if empty),
+// applications, clusters, and every group of links that has ever had a link.
 func (inv *Inventory) Groups() []Group {
 	var groups []Group
 	for t, table := range inv.tables {
@@ -28,8 +28,8 @@ func (inv *Inventory) Groups() []Group {
 	return groups
 }
 
-// Digest returns the number of items in a group and the XOR of their hashes. A row's hash is the first 64 bits of its
-// body's SHA-256, and a link's hash is the last 60 bits of its ID.
+// Digest returns the number of items in a row group and the XOR of their hashes. A row's hash is the first 64 bits of
+// its body's SHA-256, and a link's hash is the last 60 bits of its ID.
 func (inv *Inventory) Digest(g Group) (count, xor uint64) {
 	if g.RelType != "" {
 		group := inv.linkGroups[g]
@@ -47,9 +47,9 @@ func (inv *Inventory) Digest(g Group) (count, xor uint64) {
 	return table.rowDigest.count, table.rowDigest.xor
 }
 
-// Page returns up to limit items of a group whose keys sort after the given key, in key order. Pass "" for the first
-// page. A page with fewer than limit items is the last. Each page reflects the current state, so the group may change
-// between pages.
+// Page returns up to limit items of a row group whose keys sort after the given key, in key order. Pass "" for the
+// first page. A page with fewer than limit items is the last. Each page reflects the current state, so the group may
+// change between pages.
 func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 	if g.RelType != "" {
 		return inv.linkPage(g, after, limit)
@@ -106,7 +106,7 @@ type hashedLink struct {
 	pair recordPair
 }
 
-// linkCursor holds a group's links in ID order while its pages are read and missing links are sent.
+// linkCursor holds the links between two types in ID order, while their pages are read and missing links are sent.
 type linkCursor struct{ sortedLinks, unsortedLinks []hashedLink }
 
 func (c *linkCursor) sorted() []hashedLink {
@@ -203,8 +203,8 @@ func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 	return Change{Kind: PutRow, Key: k, Body: encodeLogicalBody(inv.account, k)}, true
 }
 
-// Written returns the key of the written row that has the given path, and reports whether there is such a row. The
-// lookup is needed because Key.Path does not distinguish semicolons from colons.
+// Written returns the key of the row with the given path, and reports whether that row belongs in the database. PathKey
+// alone cannot recover the key, because Key.Path replaces semicolons with colons.
 func (inv *Inventory) Written(t Type, path string) (k Key, live bool) {
 	k, err := PathKey(t, path)
 	if err != nil {

@@ -93,8 +93,9 @@ func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 	return inv.collectChanges(), errors.Join(r.idError(), o.referenceError())
 }
 
-// Render returns the row of an object that was fetched again because the row is missing from the tables. It returns nil
-// if the object does not match the records. In that case the fetch raced with a change, and the watch is authoritative.
+// Render returns the row of an object that was fetched again because its row is missing from the database. It returns
+// nil if the object differs from the state last passed to Put. In that case the object changed during the fetch, and
+// the watch will deliver the current state.
 func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	o, err := inv.parseObject(obj)
 	if err != nil || inv.shouldOmit(o) {
@@ -218,9 +219,9 @@ func (inv *Inventory) removeMatching(t *table, shouldRemove func(*record) bool) 
 	return inv.collectChanges()
 }
 
-// Missing returns the keys of rows that must be written but whose bodies are unavailable, because a row with a
-// colliding ID was written in their place. The caller should fetch those objects and pass them to Render. The result is
-// usually empty.
+// Missing returns the keys of rows that must be written but whose bodies were not retained. This happens when a row
+// with a colliding ID was written in their place and has since been deleted. The caller should fetch those objects and
+// pass them to Render. The result is usually empty.
 func (inv *Inventory) Missing() []Key {
 	var keys []Key
 	for r := range inv.missingBodies {
@@ -295,7 +296,7 @@ func (inv *Inventory) ensureTable(t Type) *table {
 	return table
 }
 
-// find returns the record for a key, or nil.
+// findRecord returns the record for a key, or nil.
 func (inv *Inventory) findRecord(k Key) *record {
 	table := inv.tables[k.Type]
 	if table == nil {

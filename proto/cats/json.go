@@ -21,7 +21,7 @@ var errTooDeep = errors.New("resource is nested too deeply")
 // it omits null fields but keeps null list elements.
 type encoder struct {
 	out      []byte
-	keyStack []string // stack of the keys of the maps being written
+	keyStack []string // the sorted keys of each map that is being written, outermost first
 	depth    int
 }
 
@@ -58,7 +58,7 @@ func (e *encoder) writeValue(v any) error {
 	return nil
 }
 
-// manifestLocation identifies the map of a manifest that is being written. It determines which fields are omitted.
+// manifestLocation identifies which part of a manifest the encoder is writing. It determines which fields are omitted.
 type manifestLocation uint8
 
 const (
@@ -66,8 +66,8 @@ const (
 	inManifest
 	inMetadata
 	inAnnotations
-	// These are the same locations in a Secret, whose last-applied-configuration annotation contains a copy of the
-	// data.
+	// These locations correspond to inManifest, inMetadata and inAnnotations in a Secret. A Secret's annotations are
+	// filtered too, because last-applied-configuration contains a copy of the data.
 	inSecret
 	inSecretMetadata
 	inSecretAnnotations
@@ -97,8 +97,8 @@ func (p manifestLocation) child(name string) manifestLocation {
 	return inOtherField
 }
 
-// writeObject writes a map. Metadata always includes annotations, because Clouddriver adds an empty map when it reads
-// them.
+// writeObject writes a map as a JSON object. It always writes metadata.annotations, because Clouddriver adds an empty
+// annotations map to any manifest that has none.
 func (e *encoder) writeObject(m map[string]any, p manifestLocation) error {
 	if e.depth++; e.depth > maxDepth {
 		return errTooDeep

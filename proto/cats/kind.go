@@ -38,7 +38,7 @@ const (
 	Unclassified        SpinnakerKind = "unclassified"
 )
 
-// noHandler marks kinds that Clouddriver recognizes but has no handler for. Its cacheAll setting skips them.
+// kindWithoutHandler marks kinds that Clouddriver recognizes but has no handler for. Its cacheAll setting skips them.
 const kindWithoutHandler SpinnakerKind = ""
 
 // builtinKinds lists the kinds that Clouddriver recognizes by name (KubernetesKind, and each handler's
@@ -84,7 +84,7 @@ var builtinKinds = []struct {
 	{"validatingWebhookConfiguration", "", Unclassified},
 }
 
-// nativeGroups holds the API groups that are omitted from a type's name (KubernetesApiGroup.NATIVE_GROUPS).
+// builtinAPIGroups holds the API groups that are omitted from a type's name (KubernetesApiGroup.NATIVE_GROUPS).
 var builtinAPIGroups = map[string]bool{
 	"": true, "core": true, "batch": true, "apps": true, "extensions": true, "storage.k8s.io": true,
 	"apiextensions.k8s.io": true, "apiregistration.k8s.io": true, "autoscaling": true,
@@ -144,7 +144,8 @@ func typeOf(group, kind string) Type {
 // Equal reports whether two types are the same to Clouddriver, which ignores case.
 func (t Type) Equal(other Type) bool { return strings.EqualFold(string(t), string(other)) }
 
-// Native reports whether Clouddriver recognizes the kind by name, so that its core caching agent would cache it.
+// Native reports whether the type is a built-in kind that Clouddriver recognizes by name. Clouddriver's core caching
+// agent caches such kinds.
 func (t Type) Native() bool {
 	_, ok := spinnakerKinds[t]
 	return ok

@@ -34,7 +34,7 @@ const base32HexDigits = "0123456789ABCDEFGHIJKLMNOPQRSTUV"
 // linkHash is the part of a link's ID that follows the account prefix: 80 bits, big-endian.
 type linkHash [10]byte
 
-// digest returns the link's contribution to its group's digest.
+// digest returns the link's contribution to the digest of its row group.
 func (h linkHash) digest() uint64 { return binary.BigEndian.Uint64(h[2:]) & (1<<60 - 1) }
 
 // linkHasher computes the link IDs of one account without allocating.

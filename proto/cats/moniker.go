@@ -70,8 +70,8 @@ func stringAnnotation(annotations map[string]any, key string, fallback optionalS
 	return optionalString{}
 }
 
-// intAnnotation reads an annotation as Jackson reads an Integer: either a number, whose fraction is truncated, or a
-// quoted integer.
+// intAnnotation parses an annotation in the same way as Jackson, Clouddriver's JSON library, parses an Integer. It
+// accepts a quoted integer, or a number, whose fraction it truncates.
 func intAnnotation(annotations map[string]any, key string, fallback optionalInt) optionalInt {
 	value, ok := annotations[key].(string)
 	if !ok {
@@ -90,8 +90,9 @@ func intAnnotation(annotations map[string]any, key string, fallback optionalInt)
 	return optionalInt{}
 }
 
-// isCachingIgnored reports whether the object opts out of caching. It parses the annotation as Jackson parses a
-// Boolean. An invalid value counts as false, whereas Clouddriver's built-in provider fails to cache the whole account.
+// isCachingIgnored reports whether the object opts out of caching. It parses the annotation in the same way as Jackson
+// parses a Boolean. An invalid value counts as false. In Clouddriver's built-in provider, such a value stops caching
+// for the whole account.
 func isCachingIgnored(annotations map[string]any) bool {
 	value, ok := annotations[annotationIgnore].(string)
 	if !ok {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// MaximumTableNamespace is the maximum length of sql.table-namespace with which Clouddriver can start.
+// MaximumTableNamespace is the maximum length of the sql.table-namespace setting. Clouddriver does not start with a
+// longer value.
 const MaximumTableNamespace = 38
 
 // Limits from Clouddriver's SqlConstraints for MySQL.
@@ -61,7 +62,7 @@ func shortenTableName(base, name, suffix string) string {
 	if available += len(suffix); available >= 0 {
 		return base + truncate(name, available+1) + hash
 	}
-	// Clouddriver cannot start with such a namespace. Return a unique name, which MySQL rejects as too long.
+	// The namespace is too long for Clouddriver to start. Return a unique name, which MySQL rejects as too long.
 	return base + hash + suffix
 }
 

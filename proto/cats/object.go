@@ -16,7 +16,7 @@ type object struct {
 	raw, meta   map[string]any
 	annotations map[string]any
 	moniker     moniker
-	// owners and involved are references that appear inline in the body.
+	// owners and involvedObject are references that appear inline in the body.
 	owners         []Key
 	involvedObject Key // an Event's involvedObject, or the zero Key
 	// app and cluster are the application and cluster that the object belongs to, or the zero Key.
@@ -25,8 +25,8 @@ type object struct {
 	services []string
 	// tooManyReferences is true if owners or services was truncated to maxReferences.
 	tooManyReferences bool
-	// selector is a Service's selector, and labels are the pod template labels of a ReplicaSet. Both come from
-	// hashLabels.
+	// selectorHashes is a Service's selector, and labelHashes is the pod template labels of a ReplicaSet. Both come
+	// from hashLabels.
 	selectorHashes, labelHashes []uint64
 }
 
@@ -84,8 +84,8 @@ func (inv *Inventory) parseObject(obj map[string]any) (*object, error) {
 	return o, nil
 }
 
-// maxReferences limits the owners, and separately the Services, that are linked to one object. Each reference costs a
-// record and time during which the agent is blocked, and an object of etcd's maximum size can hold 25,000.
+// maxReferences limits how many owners, and how many Services, are linked to one object. Each reference needs a record
+// and blocks the agent while it is processed. An object of etcd's maximum size could otherwise have 25,000 references.
 const maxReferences = limits.RelatedResources
 
 // ErrTooMany means that an object was cached, but some of its references were not linked.

@@ -8,25 +8,26 @@ type record struct {
 	table      *table
 	path       string // Key.rawPath; the scope ends at slashIndex
 	slashIndex int32
-	// memberCount is the number of rows that keep an application or cluster alive.
+	// memberCount is the number of rows that belong to an application or cluster. The application or cluster is deleted
+	// when the count reaches zero.
 	memberCount int32
 	hash        uint64 // first 64 bits of the body's SHA-256
 	// outEdges and inEdges are linked lists of the references from and to this record.
 	outEdges, inEdges *edge
 	extra             *optionalRecordFields
-	listGeneration    uint32 // the table's generation at the last Put
+	listGeneration    uint32 // the table's listGeneration at the last Put
 	present           bool   // the object exists, or the application or cluster has members
-	hasRow            bool   // the row is written to the tables
-	inFoldIndex       bool   // the record is in its family's byFoldedPath index
+	hasRow            bool   // the record has a row in the database
+	inFoldIndex       bool   // the record is in caseFoldedTables.byFoldedPath
 	idTooLong         bool   // the ID exceeds MaximumIDLength
 }
 
-// recordExtra holds the fields that few records need.
+// optionalRecordFields holds the fields that few records need.
 type optionalRecordFields struct {
 	// selector and labels hold the hashes of a Service's selector or a ReplicaSet's labels while the record is indexed.
 	selector, labels []uint64
 	indexLabel       uint64 // the selector label under which the Service is indexed
-	// body is the body of a row that is held back by an ID collision.
+	// body is the body of a row that an ID collision keeps from being written.
 	body []byte
 }
 
@@ -48,7 +49,8 @@ type edge struct {
 type edgeKind uint8
 
 const (
-	// These edges appear inline in the source's body. Only the reverse direction is a link.
+	// These edges are stored inline in the body of the row that they start from. Only the reverse direction is stored
+	// as a link.
 	edgeOwner          edgeKind = iota + 1
 	edgeInvolvedObject          // from an Event to its involved object
 	edgeApp                     // from a member to its application
@@ -62,8 +64,9 @@ const (
 func (k edgeKind) isInline() bool     { return k < edgeService }
 func (k edgeKind) isMembership() bool { return k == edgeApp || k == edgeCluster }
 
-// isActive reports whether the edge's links may be written. Both rows must be written and, as in the built-in provider,
-// both kinds must belong to the same caching agent. Applications and clusters belong to every caching agent.
+// isActive reports whether the edge's links may be written. Both records must have rows. As in Clouddriver's built-in
+// provider, both kinds must also belong to the same caching agent. Applications and clusters belong to every caching
+// agent.
 func (e *edge) isActive() bool {
 	if !e.from.hasRow || !e.to.hasRow {
 		return false
@@ -147,7 +150,7 @@ type table struct {
 	watched           bool
 }
 
-// digest is a group's item count and the XOR of its hashes.
+// digest is a row group's item count and the XOR of its hashes.
 type digest struct{ count, xor uint64 }
 
 func (d *digest) add(hash uint64)    { d.count++; d.xor ^= hash }

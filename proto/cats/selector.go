@@ -5,7 +5,8 @@ import "slices"
 // selectorIndex finds the ReplicaSets that a Service selects, and the Services that select a ReplicaSet, without
 // scanning all of them. Labels are hashes that include the namespace (see hashLabels).
 type selectorIndex struct {
-	// services indexes each Service under one label of its selector: the label that had the fewest Services.
+	// services indexes each Service under only one label of its selector. To keep the lists short, it uses the label
+	// that had the fewest Services when the Service was added.
 	services map[uint64][]*record
 	// replicaSets indexes each ReplicaSet under every label of its pod template.
 	replicaSets map[uint64][]*record
@@ -15,7 +16,8 @@ func newSelectorIndex() selectorIndex {
 	return selectorIndex{make(map[uint64][]*record), make(map[uint64][]*record)}
 }
 
-// update reindexes r from its object and connects it to its matches.
+// update reindexes a Service or ReplicaSet from its object, and updates the edges between Services and the ReplicaSets
+// that they select.
 func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 	switch r.table.typ {
 	case typeService:

@@ -83,8 +83,8 @@ var (
 
 func parsePrivateKeyBlock(block *pem.Block, password []byte) (any, error) {
 	der := block.Bytes
-	// Legacy PEM encryption is weak, but such files exist, and no format is safer if the password is stored next to the
-	// key.
+	// Legacy PEM encryption is deprecated as weak, but it is supported because such key files are still in use. If the
+	// password is stored next to the key, no other format is safer.
 	if x509.IsEncryptedPEMBlock(block) { //nolint:staticcheck // see above
 		if len(password) == 0 {
 			return nil, errNoPassword
@@ -156,7 +156,7 @@ func Open(files Files) (*Pair, error) {
 func (p *Pair) Get() *tls.Certificate {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
+	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem returns this error
 	return p.certificate
 }
 
@@ -221,7 +221,7 @@ func OpenPool(name string) (*Pool, error) {
 func (p *Pool) Get() *x509.CertPool {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
+	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem returns this error
 	return p.certPool
 }
 

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// maxPathLength is the limit on Linux.
+	// maxPathLength is the maximum length of a file path on Linux (PATH_MAX).
 	maxPathLength = 4096
 	// tokenPrefix is the prefix of every enrollment token.
 	tokenPrefix = "flt_"
 )
 
-// PathProblem returns an error message if value is not plausible as a file path, and "" otherwise. Users sometimes
-// enter
-// the secret itself instead of its path. File errors would quote that value, but this message does not.
+// PathProblem returns an error message if value does not look like a file path, and "" otherwise. Users sometimes enter
+// the secret itself instead of its path. The error from opening such a path would quote the secret, but this message
+// does not.
 func PathProblem(value string) string {
 	const message = "must be a file path that exists or begins with / or ./ (the value is hidden because it may be a secret); " +
 		"save the secret to a file and specify that file's path"

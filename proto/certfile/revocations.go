@@ -21,7 +21,7 @@ type Revocations struct {
 type revocationSet struct {
 	revokedAt  map[certificateID]time.Time
 	nextUpdate time.Time
-	// untrustedErr identifies a CRL that is ignored because no CA in cas signed it.
+	// untrustedErr describes a CRL that is ignored because none of trustedCAs signed it.
 	untrustedErr error
 	trustedCAs   *x509.CertPool
 }
@@ -38,11 +38,11 @@ func OpenRevocations(name string, pool *Pool) (*Revocations, error) {
 	return r, nil
 }
 
-// current returns the current content, or the last valid content if the file is invalid.
+// currentRevocations returns the revocations in the file, or the last valid revocations if the file is invalid.
 func (r *Revocations) currentRevocations() *revocationSet {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
-	_ = r.pollLocked() // reported by Problem
+	_ = r.pollLocked() // Problem returns this error
 	return r.revocations
 }
 
@@ -78,8 +78,8 @@ func (r *Revocations) pollLocked() error {
 	return r.watcher.pollLocked(time.Now(), r.load)
 }
 
-// load reads the CRLs that a trusted CA signed, and fails if there are none. If an untrusted CRL has the issuer name of
-// a CA, that CA's earlier revocations stay in effect.
+// load reads the CRLs that a trusted CA signed, and fails if there are none. An untrusted CRL is ignored, and the
+// revocations that were previously loaded for its issuer stay in effect.
 func (r *Revocations) load() error {
 	content, err := readPEM(r.path)
 	if err != nil {
@@ -152,7 +152,7 @@ func parseRevocationLists(content []byte) (lists []*x509.RevocationList, err err
 func (p *Pool) hasSigned(list *x509.RevocationList) bool {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
+	_ = p.watcher.pollLocked(time.Now(), p.load) // Pool.Problem returns this error
 	for _, ca := range p.certificates {
 		if string(ca.RawSubject) == string(list.RawIssuer) && list.CheckSignatureFrom(ca) == nil {
 			return true

@@ -25,8 +25,8 @@ const Name = "zstd"
 const encoderWindowSize = 256 << 10
 
 const (
-	// maxDecoderWindowSize limits the window of an incoming message, which a decoder keeps in memory. It leaves
-	// headroom for future agents to exceed encoderWindowSize.
+	// maxDecoderWindowSize limits the compression window of an incoming message, because a decoder keeps the window in
+	// memory. It is larger than encoderWindowSize so that future agents can use a larger window.
 	maxDecoderWindowSize = 1 << 20
 	// maxDecoders limits concurrent decompression. The work is CPU-bound, so waits are short.
 	maxDecoders = 4
@@ -125,8 +125,8 @@ func (d *decoder) reset(r io.Reader) (err error) {
 	if d.zstd != nil {
 		return d.zstd.Reset(r)
 	}
-	// A concurrency of 1 avoids starting goroutines. The last option prevents small inputs from being decompressed all
-	// at once.
+	// A concurrency of 1 avoids starting goroutines. WithDecodeBuffersBelow(0) makes the decoder stream even small
+	// inputs, which could otherwise expand to a huge size in one call.
 	d.zstd, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(maxDecoderWindowSize), zstd.WithDecodeBuffersBelow(0))
 	return err

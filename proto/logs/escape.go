@@ -56,8 +56,7 @@ func JSON(document []byte) []byte {
 }
 
 // EscapeControlCharacters escapes terminal control characters in multiline text. Use it for error messages, which may
-// contain untrusted
-// text from clusters, databases or files.
+// contain untrusted text from clusters, databases or files.
 func EscapeControlCharacters(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for i, line := range lines {

@@ -29,8 +29,8 @@ const (
 	rateLimitWindow   = 10 * time.Second
 	// maxTailBytes is how much of the log is kept in memory.
 	maxTailBytes = 256 << 10
-	// maxTrackedMessages limits the rate limiter's state. Messages are constants, and there are at most a few thousand
-	// accounts.
+	// maxTrackedMessages limits how many pairs of message and account the rate limiter tracks. The limit is rarely
+	// reached, because messages are constants and there are at most a few thousand accounts.
 	maxTrackedMessages = 10_000
 )
 
@@ -81,8 +81,8 @@ type sharedState struct {
 	tail            *tailWriter
 	neverSuppressed []string
 	now             func() time.Time
-	// root has no per-logger attributes. It writes the summaries of suppressed lines, which belong to no particular
-	// logger.
+	// rootHandler has no per-logger attributes. It writes the summaries of suppressed lines, which belong to no
+	// particular logger.
 	rootHandler slog.Handler
 
 	mu          sync.Mutex
@@ -164,7 +164,7 @@ func (h *rateLimitHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, r)
 }
 
-// admit reports whether a line may be written, and how many similar lines were suppressed before it.
+// checkRateLimit reports whether a line may be written, and how many similar lines were suppressed before it.
 func (c *sharedState) checkRateLimit(now time.Time, key messageKey) (write bool, suppressed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,15 +187,16 @@ func (c *sharedState) checkRateLimit(now time.Time, key messageKey) (write bool,
 	return true, suppressed
 }
 
-// suppressedSummary counts the suppressed lines of a message that has not recurred.
+// suppressedSummary is the number of suppressed lines of a message that has not been logged again since. It is reported
+// on a separate line.
 type suppressedSummary struct {
 	messageKey
 
 	suppressed int
 }
 
-// sweep removes expired counters, at most once per window, and returns their counts of suppressed lines. It keeps the
-// counter for skip, which is the line about to be written.
+// removeExpiredCounters removes expired counters, at most once per window, and returns their counts of suppressed
+// lines. It keeps the counter for skip, because the line that is about to be written reports that count itself.
 func (c *sharedState) removeExpiredCounters(now time.Time, skip messageKey) (suppressed []suppressedSummary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

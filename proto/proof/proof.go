@@ -176,9 +176,9 @@ func Pinned(chain []*x509.Certificate, pins string) string {
 	return ""
 }
 
-// VerifyPinned verifies that a bridge's chain leads to a pinned key. See Pins for the format of pin. The leaf
-// certificate must be valid for name. Pass an empty name to check only the pin, for when the agent dials a proxy's name
-// instead of the bridge's.
+// VerifyPinned verifies that a bridge's certificate chain leads to a pinned key. See Pins for the format of pin. The
+// leaf certificate must be valid for name. If the agent connects through a proxy with another host name, pass an empty
+// name to skip that check.
 func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) error {
 	if len(chain) == 0 {
 		return errors.New("the bridge presented no certificate")
