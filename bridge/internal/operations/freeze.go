@@ -131,7 +131,7 @@ func (f *Freezes) Refresh(ctx context.Context) error {
 // Run polls for freezes set on other bridges until ctx is done. While the database is unavailable, the last known
 // freezes stay in effect.
 func (f *Freezes) Run(ctx context.Context) error {
-	return poll(ctx, f.Refresh, "account freezes", f.log)
+	return pollUntilDone(ctx, f.Refresh, "account freezes", f.log)
 }
 
 // FrozenError means that an account is frozen. It deliberately has no NotStarted method, because Clouddriver would then

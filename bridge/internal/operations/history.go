@@ -44,13 +44,13 @@ const outcomeRunning = "running"
 // when it finishes. While the database is unavailable, rows wait in a bounded queue. Dropped rows are counted and
 // logged, and reads are dropped before mutations.
 type History struct {
-	store         HistoryStore
-	bridge        string
-	retention     time.Duration
-	log           *slog.Logger
-	queue         *rowQueue
-	dropped       atomic.Uint64
-	droppedLogged uint64 // how many dropped rows were logged; used only by Run
+	store           HistoryStore
+	bridgeName      string
+	retention       time.Duration
+	log             *slog.Logger
+	queue           *historyQueue
+	dropped         atomic.Uint64
+	loggedDropCount uint64 // how many dropped rows were logged; used only by Run
 }
 
 type queuedRow struct {
@@ -60,7 +60,7 @@ type queuedRow struct {
 
 // NewHistory returns a History that keeps rows for the given retention period.
 func NewHistory(s HistoryStore, bridge string, retention time.Duration, log *slog.Logger) *History {
-	return &History{store: s, bridge: bridge, retention: retention, log: log, queue: newRowQueue()}
+	return &History{store: s, bridgeName: bridge, retention: retention, log: log, queue: newHistoryQueue()}
 }
 
 // QueueLen returns the number of rows waiting to be written, which is at most 4,096.
@@ -106,8 +106,8 @@ func (h *History) newRow(e operationRecord) store.Operation {
 		Mutation:  e.mutation,
 		User:      caller.User,
 		Execution: caller.Execution,
-		Bridge:    h.bridge,
-		Agent:     e.instance,
+		Bridge:    h.bridgeName,
+		Agent:     e.agentInstance,
 		AgentName: e.agentName,
 		Digest:    e.digest,
 	}
@@ -163,7 +163,7 @@ func (h *History) flush(ctx context.Context, batch []queuedRow) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 	for {
-		if batch = h.queue.fill(batch); len(batch) == 0 {
+		if batch = h.queue.fillBatch(batch); len(batch) == 0 {
 			return
 		}
 		if !h.writeWithRetry(ctx, batch) {
@@ -192,11 +192,11 @@ func (h *History) prune(ctx context.Context) {
 func (h *History) collectBatch(ctx context.Context) []queuedRow {
 	timer := time.NewTimer(batchDelay)
 	defer timer.Stop()
-	batch := h.queue.fill(nil)
+	batch := h.queue.fillBatch(nil)
 	for len(batch) > 0 && len(batch) < maxBatchRows {
 		select {
 		case <-h.queue.ready:
-			batch = h.queue.fill(batch)
+			batch = h.queue.fillBatch(batch)
 		case <-timer.C:
 			return batch
 		case <-ctx.Done():
@@ -212,8 +212,8 @@ func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
 		err := h.writeBatch(ctx, batch)
 		switch {
 		case err == nil:
-			if n := h.Dropped() - h.droppedLogged; n > 0 {
-				h.droppedLogged += n
+			if n := h.Dropped() - h.loggedDropCount; n > 0 {
+				h.loggedDropCount += n
 				h.log.Warn("operations were dropped from the history because the queue overflowed while the database was unavailable", "operations", n)
 			}
 			return true

@@ -9,29 +9,29 @@ import (
 // rowQueue holds up to maxQueuedRows rows that wait for the database. Changes take precedence over reads: a change is
 // dropped only if the queue is full of changes. Changes keep their order, so that the row of a finished change always
 // replaces the row of its start.
-type rowQueue struct {
+type historyQueue struct {
 	// ready is signaled while the queue has rows.
 	ready chan struct{}
 
-	mu             sync.Mutex
-	changes, reads []queuedRow
+	mu               sync.Mutex
+	mutations, reads []queuedRow
 }
 
-func newRowQueue() *rowQueue { return &rowQueue{ready: wake.New()} }
+func newHistoryQueue() *historyQueue { return &historyQueue{ready: wake.New()} }
 
 // push adds a row. It reports whether a row was dropped: either the new row, or the oldest read to make room for it.
-func (q *rowQueue) push(e queuedRow) (dropped bool) {
+func (q *historyQueue) push(e queuedRow) (dropped bool) {
 	defer wake.Notify(q.ready)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.changes)+len(q.reads) >= maxQueuedRows {
+	if len(q.mutations)+len(q.reads) >= maxQueuedRows {
 		if !e.row.Mutation || len(q.reads) == 0 {
 			return true
 		}
 		q.reads, dropped = dropFirst(q.reads, 1), true
 	}
 	if e.row.Mutation {
-		q.changes = append(q.changes, e)
+		q.mutations = append(q.mutations, e)
 	} else {
 		q.reads = append(q.reads, e)
 	}
@@ -39,24 +39,24 @@ func (q *rowQueue) push(e queuedRow) (dropped bool) {
 }
 
 // fill moves rows to batch, changes first, until batch has maxBatchRows rows or the queue is empty.
-func (q *rowQueue) fill(batch []queuedRow) []queuedRow {
+func (q *historyQueue) fillBatch(batch []queuedRow) []queuedRow {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, rows := range []*[]queuedRow{&q.changes, &q.reads} {
+	for _, rows := range []*[]queuedRow{&q.mutations, &q.reads} {
 		n := min(len(*rows), maxBatchRows-len(batch))
 		batch = append(batch, (*rows)[:n]...)
 		*rows = dropFirst(*rows, n)
 	}
-	if len(q.changes)+len(q.reads) > 0 {
+	if len(q.mutations)+len(q.reads) > 0 {
 		wake.Notify(q.ready)
 	}
 	return batch
 }
 
-func (q *rowQueue) len() int {
+func (q *historyQueue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.changes) + len(q.reads)
+	return len(q.mutations) + len(q.reads)
 }
 
 // dropFirst removes the first n rows and releases what they reference.

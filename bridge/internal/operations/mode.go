@@ -87,11 +87,11 @@ func (m *Modes) Refresh(ctx context.Context) error {
 // Run polls for modes set on other bridges until ctx is done. While the database is unavailable, the last known modes
 // stay in effect.
 func (m *Modes) Run(ctx context.Context) error {
-	return poll(ctx, m.Refresh, "operation modes", m.log)
+	return pollUntilDone(ctx, m.Refresh, "operation modes", m.log)
 }
 
 // poll calls refresh every pollInterval until ctx is done.
-func poll(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
+func pollUntilDone(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for failing := false; ; {

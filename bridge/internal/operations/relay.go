@@ -38,14 +38,14 @@ type Relay struct {
 
 	stream *Stream
 	// These fields are guarded by Router.mu.
-	upQueue      []RelayUp
-	upQueueBytes int
-	closeErr     error
+	peerQueue      []RelayMessage
+	peerQueueBytes int
+	closeErr       error
 }
 
 // RelayUp is a message for the peer bridge: either a frame from the agent, or the ID of an operation whose Start was
 // not forwarded.
-type RelayUp struct {
+type RelayMessage struct {
 	Frame      *linkv1.OperationUp
 	ReturnedID string
 }
@@ -64,7 +64,7 @@ func (r *Router) OpenRelay(session string) (*Relay, error) {
 	if s == nil || s.draining {
 		return nil, ErrNoSession
 	}
-	relay := &Relay{Wake: make(chan struct{}, 1), Instance: s.instance, stream: s}
+	relay := &Relay{Wake: make(chan struct{}, 1), Instance: s.agentInstance, stream: s}
 	s.relays[relay] = true
 	return relay, nil
 }
@@ -80,43 +80,43 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 		return rl.closeErr
 	case id == "" || r.tracker.HasOperation(id):
 		return fmt.Errorf("operation %q does not belong to the peer bridge", id)
-	case len(s.downQueue) >= maxRelayFrames:
+	case len(s.relayedFrameQueue) >= maxRelayFrames:
 		return ErrSlowPeer
 	case start != nil && s.draining:
 		// The peer retries with the same ID wherever the agent reconnects. The peer's running operations continue.
-		rl.pushLocked(RelayUp{ReturnedID: id})
+		rl.pushLocked(RelayMessage{ReturnedID: id})
 		return nil
 	case start != nil:
-		if !r.tracker.Serves(s.session, start.GetAccount()) {
+		if !r.tracker.Serves(s.sessionID, start.GetAccount()) {
 			// The agent no longer serves the account, or does not serve it yet. Only its ledger can determine whether
 			// the operation already started, and the ledger needs only the ID.
 			start.Operation = nil
 		}
-		s.relayed[id] = &relayedOperation{relay: rl,
+		s.relayedOps[id] = &relayedOperation{relay: rl,
 			expiresAt: time.Now().Add(time.Duration(start.GetDeadlineMs())*time.Millisecond + relayRetention)}
 	case frame.GetReceived() != nil:
-		if s.relayed[id] == nil {
+		if s.relayedOps[id] == nil {
 			return nil // The operation was rejected here and never reached the agent.
 		}
-		delete(s.relayed, id)
+		delete(s.relayedOps, id)
 	}
-	s.downQueue = append(s.downQueue, frame)
+	s.relayedFrameQueue = append(s.relayedFrameQueue, frame)
 	wake.Notify(s.Wake)
 	return nil
 }
 
 // Next returns the next message for the peer bridge, or nil if there is none. It returns an error once the relay has
 // closed.
-func (rl *Relay) Next() (*RelayUp, error) {
+func (rl *Relay) Next() (*RelayMessage, error) {
 	r := rl.stream.router
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(rl.upQueue) == 0 {
+	if len(rl.peerQueue) == 0 {
 		return nil, rl.closeErr
 	}
-	next := rl.upQueue[0]
-	rl.upQueue = rl.upQueue[1:]
-	rl.upQueueBytes -= len(next.Frame.GetOutput().GetData())
+	next := rl.peerQueue[0]
+	rl.peerQueue = rl.peerQueue[1:]
+	rl.peerQueueBytes -= len(next.Frame.GetOutput().GetData())
 	return &next, nil
 }
 
@@ -133,7 +133,7 @@ func (rl *Relay) closeLocked(reason error) {
 		rl.closeErr = reason
 	}
 	delete(rl.stream.relays, rl)
-	for _, op := range rl.stream.relayed {
+	for _, op := range rl.stream.relayedOps {
 		if op.relay == rl {
 			op.relay = nil
 		}
@@ -142,10 +142,10 @@ func (rl *Relay) closeLocked(reason error) {
 }
 
 // pushLocked queues a message for the peer bridge. Router.mu must be held.
-func (rl *Relay) pushLocked(next RelayUp) {
-	rl.upQueue = append(rl.upQueue, next)
-	if rl.upQueueBytes += len(next.Frame.GetOutput().GetData()); rl.upQueueBytes > maxRelayOutputBytes {
-		rl.upQueue, rl.upQueueBytes = nil, 0
+func (rl *Relay) pushLocked(next RelayMessage) {
+	rl.peerQueue = append(rl.peerQueue, next)
+	if rl.peerQueueBytes += len(next.Frame.GetOutput().GetData()); rl.peerQueueBytes > maxRelayOutputBytes {
+		rl.peerQueue, rl.peerQueueBytes = nil, 0
 		rl.closeLocked(ErrSlowPeer)
 	}
 	wake.Notify(rl.Wake)
@@ -154,29 +154,29 @@ func (rl *Relay) pushLocked(next RelayUp) {
 // forwardToRelay reports whether an agent's frame belongs to a peer bridge's operation, and if so forwards the frame.
 // While the peer is disconnected, the frame is dropped, because the peer will retry. Router.mu must be held.
 func (s *Stream) forwardToRelay(frame *linkv1.OperationUp) bool {
-	op := s.relayed[frame.GetId()]
+	op := s.relayedOps[frame.GetId()]
 	if op == nil {
 		return false
 	}
 	if op.relay != nil {
-		op.relay.pushLocked(RelayUp{Frame: frame})
+		op.relay.pushLocked(RelayMessage{Frame: frame})
 	}
 	return true
 }
 
 // nextRelayedFrame returns the next frame from a peer bridge, or nil if there is none. Router.mu must be held.
 func (s *Stream) nextRelayedFrame() *linkv1.OperationDown {
-	if len(s.downQueue) == 0 {
+	if len(s.relayedFrameQueue) == 0 {
 		return nil
 	}
-	frame := s.downQueue[0]
-	s.downQueue = s.downQueue[1:]
+	frame := s.relayedFrameQueue[0]
+	s.relayedFrameQueue = s.relayedFrameQueue[1:]
 	return frame
 }
 
 // isRelaying reports whether a connected peer bridge has operations in progress. Router.mu must be held.
 func (s *Stream) isRelaying() bool {
-	for _, op := range s.relayed {
+	for _, op := range s.relayedOps {
 		if op.relay != nil {
 			return true
 		}
@@ -186,9 +186,9 @@ func (s *Stream) isRelaying() bool {
 
 // pruneRelayed deletes relayed operations that can no longer be retried. Router.mu must be held.
 func (s *Stream) pruneRelayed(now time.Time) {
-	for id, op := range s.relayed {
+	for id, op := range s.relayedOps {
 		if op.relay == nil && now.After(op.expiresAt) {
-			delete(s.relayed, id)
+			delete(s.relayedOps, id)
 		}
 	}
 }

@@ -27,12 +27,12 @@ const (
 	defaultTimeout = 10 * time.Minute
 	// readWaitPeriod is how long after an agent disconnects reads still wait for it. After that they fail immediately,
 	// so that polling pages do not each wait for a cluster that is known to be offline.
-	readWaitPeriod = time.Minute
+	recentDisconnectPeriod = time.Minute
 	// resultGracePeriod is how long an agent can still report the result of a canceled or expired operation
 	// (link.OperationsConfig). cancelTimeout is how long a caller waits after its context is done. It is longer, so
 	// that the result comes from the tracker, which records which agent had the operation and when.
-	resultGracePeriod = 5 * time.Second
-	cancelTimeout     = resultGracePeriod + 3*time.Second
+	resultGracePeriod   = 5 * time.Second
+	cancelResultTimeout = resultGracePeriod + 3*time.Second
 	// peerLookupInterval is how often the sessions of an account in Distributed mode are looked up on other bridges.
 	peerLookupInterval = 5 * time.Second
 	// tickInterval is how often deadlines are checked.
@@ -43,14 +43,14 @@ const (
 
 // operationRecord describes an operation for the history and the metrics.
 type operationRecord struct {
-	id, account  string
-	verb, target string // from Describe
-	mutation     bool
-	digest       []byte // set for mutations only
-	instance     string
-	agentName    string
-	outcome      *linkv1.Outcome
-	err          error
+	id, account   string
+	verb, target  string // from Describe
+	mutation      bool
+	digest        []byte // set for mutations only
+	agentInstance string
+	agentName     string
+	outcome       *linkv1.Outcome
+	err           error
 	// These are the times at which the operation was received and sent to an agent, its result arrived, and the caller
 	// got the response. A zero time means that the step did not happen.
 	receivedAt, sentAt, resultAt, respondedAt time.Time
@@ -87,8 +87,8 @@ type Router struct {
 	streams map[string]*Stream
 	// lastLookup records when each account's sessions on other bridges were last looked up. pendingLookups holds the
 	// accounts that are due for a lookup.
-	lastLookup     map[string]time.Time
-	pendingLookups map[string]bool
+	lastPeerLookup     map[string]time.Time
+	pendingPeerLookups map[string]bool
 }
 
 // New returns a Router. Deadlines are enforced only while RunTimers is running.
@@ -98,7 +98,7 @@ func New(cfg Config) (*Router, error) {
 		return nil, err
 	}
 	r := &Router{cfg: cfg, tracker: tracker, calls: map[string]*pendingCall{}, streams: map[string]*Stream{},
-		lookupNeeded: wake.New(), lastLookup: map[string]time.Time{}, pendingLookups: map[string]bool{}}
+		lookupNeeded: wake.New(), lastPeerLookup: map[string]time.Time{}, pendingPeerLookups: map[string]bool{}}
 	r.metrics = newMetrics(cfg.Metrics, r)
 	return r, nil
 }
@@ -130,12 +130,12 @@ func (r *Router) UnservedAccounts() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := r.tracker.Unserved()
-	for account := range r.pendingLookups {
+	for account := range r.pendingPeerLookups {
 		if !slices.Contains(list, account) {
 			list = append(list, account)
 		}
 	}
-	clear(r.pendingLookups)
+	clear(r.pendingPeerLookups)
 	return list
 }
 
@@ -143,9 +143,9 @@ func (r *Router) UnservedAccounts() []string {
 // It is used for accounts in Distributed mode.
 func (r *Router) requestPeerLookup(account string, now time.Time) {
 	r.mu.Lock()
-	due := now.Sub(r.lastLookup[account]) >= peerLookupInterval
+	due := now.Sub(r.lastPeerLookup[account]) >= peerLookupInterval
 	if due {
-		r.lastLookup[account], r.pendingLookups[account] = now, true
+		r.lastPeerLookup[account], r.pendingPeerLookups[account] = now, true
 	}
 	r.mu.Unlock()
 	if due {
@@ -221,7 +221,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	}
 	start := time.Now()
 	wait := r.cfg.AgentWaitTimeout
-	if !mutation && !status.Connected() && start.Sub(status.LastSeen) > readWaitPeriod {
+	if !mutation && !status.Connected() && start.Sub(status.LastSeen) > recentDisconnectPeriod {
 		wait = 0
 	}
 	deadline, ok := ctx.Deadline()
@@ -263,7 +263,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	if err == nil && finished.Absent {
 		outcome, err = nil, r.disconnectedError(account, start)
 	}
-	record.instance, record.outcome, record.err = finished.Instance, outcome, err
+	record.agentInstance, record.outcome, record.err = finished.Instance, outcome, err
 	if finished.Instance != "" {
 		record.agentName = r.agentName(c)
 	}
@@ -327,7 +327,7 @@ func (r *Router) waitForResult(ctx context.Context, id string, c *pendingCall, o
 				r.updateTracker(func(now time.Time) { r.tracker.Tick(now) })
 			}
 			r.cancel(id, cancelReason(ctx))
-			cancelTimer = time.After(cancelTimeout)
+			cancelTimer = time.After(cancelResultTimeout)
 		case <-cancelTimer:
 			r.removeCall(id)
 			return link.Finished{ID: id, Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN,
@@ -367,17 +367,17 @@ func (r *Router) removeCall(id string) {
 	delete(r.calls, id)
 }
 
-type idKey struct{}
+type operationIDKey struct{}
 
 // WithID sets the ID of the single operation that is run with the returned context. An ID must never be reused: an
 // agent process that has already seen a mutation with this ID returns its result instead of running it again.
 func WithID(ctx context.Context, id string) context.Context {
-	return context.WithValue(ctx, idKey{}, id)
+	return context.WithValue(ctx, operationIDKey{}, id)
 }
 
 // IDOf returns the ID set by WithID, or a new ID if none was set.
 func IDOf(ctx context.Context) string {
-	if id, ok := ctx.Value(idKey{}).(string); ok {
+	if id, ok := ctx.Value(operationIDKey{}).(string); ok {
 		return id
 	}
 	return newID()

@@ -17,26 +17,26 @@ type Stream struct {
 	// AgentName is recorded in the history of the operations that the stream sends. Set it before the first Next.
 	AgentName string
 
-	router            *Router
-	session, instance string
+	router                   *Router
+	sessionID, agentInstance string
 
 	// These fields hold the state of relays through this session (see relay.go). They are guarded by Router.mu.
-	draining      bool
-	relays        map[*Relay]bool
-	relayed       map[string]*relayedOperation
-	downQueue     []*linkv1.OperationDown
-	preferRelayed bool
+	draining          bool
+	relays            map[*Relay]bool
+	relayedOps        map[string]*relayedOperation
+	relayedFrameQueue []*linkv1.OperationDown
+	preferRelayed     bool
 }
 
 // OpenStream registers the operations stream of a session. instance identifies the agent's process.
 func (r *Router) OpenStream(session, instance string) *Stream {
 	s := &Stream{
-		Wake:     make(chan struct{}, 1),
-		router:   r,
-		session:  session,
-		instance: instance,
-		relays:   map[*Relay]bool{},
-		relayed:  map[string]*relayedOperation{},
+		Wake:          make(chan struct{}, 1),
+		router:        r,
+		sessionID:     session,
+		agentInstance: instance,
+		relays:        map[*Relay]bool{},
+		relayedOps:    map[string]*relayedOperation{},
 	}
 	r.updateTracker(func(now time.Time) {
 		r.streams[session] = s
@@ -55,7 +55,7 @@ func (s *Stream) Next() *linkv1.OperationDown {
 			return frame
 		}
 	}
-	if frame := s.router.tracker.Next(time.Now(), s.session); frame != nil {
+	if frame := s.router.tracker.Next(time.Now(), s.sessionID); frame != nil {
 		// The name is recorded now, because the session may be gone when the operation ends.
 		if c := s.router.calls[frame.GetId()]; c != nil && frame.GetStart() != nil {
 			c.agentName = s.AgentName
@@ -72,8 +72,8 @@ func (s *Stream) HandleFrame(frame *linkv1.OperationUp) error {
 	var late, foreign bool
 	s.router.updateTracker(func(now time.Time) {
 		if !s.forwardToRelay(frame) {
-			late, foreign = s.router.tracker.Ignores(s.session, frame)
-			err = s.router.tracker.Received(now, s.session, frame)
+			late, foreign = s.router.tracker.Ignores(s.sessionID, frame)
+			err = s.router.tracker.Received(now, s.sessionID, frame)
 		}
 	})
 	if (late || foreign) && s.OnIgnored != nil {
@@ -118,7 +118,7 @@ func (r *Router) CloseStream(session string) {
 // HandleReturned records that a peer bridge did not forward an operation's Start, and that its session accepts no new
 // operations.
 func (s *Stream) HandleReturned(id string) {
-	s.router.updateTracker(func(now time.Time) { s.router.tracker.Returned(now, s.session, id) })
+	s.router.updateTracker(func(now time.Time) { s.router.tracker.Returned(now, s.sessionID, id) })
 }
 
 // IsBusy reports whether a session has operations in progress.

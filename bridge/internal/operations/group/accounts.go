@@ -206,7 +206,7 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 			OmitKinds:       allowed.omitKinds,
 			CustomResources: declaredCustomResources(members),
 		},
-		Facts: mergeFacts(members, allowed),
+		Facts: mergeClusterInfo(members, allowed),
 		Group: true,
 	}, ""
 }
@@ -230,7 +230,7 @@ func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
 }
 
 // mergeFacts returns the union of the members' allowed namespaces and of their custom resources.
-func mergeFacts(members []call.Account, allowed scope) *linkv1.Facts {
+func mergeClusterInfo(members []call.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {
 		for _, name := range m.Facts.GetNamespaces() {

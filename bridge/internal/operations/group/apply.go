@@ -20,8 +20,8 @@ import (
 
 // apply runs the plan of one member. It calls mayChange just before the first change.
 func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
-	member, p, detail := a.Member, e.plans[a.Member], e.member(a.Member)
-	defer e.setMember(member, detail)
+	member, p, detail := a.Member, e.plans[a.Member], e.memberDetail(a.Member)
+	defer e.setMemberDetail(member, detail)
 	if detail.Inherited {
 		return rollout.Result{Verdict: rollout.Success}
 	}
@@ -33,7 +33,7 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 		return rollout.Result{Problem: problemf("%s", err), Untouched: true}
 	}
 	hasLedger := a.Resumed && e.awaitLedger(ctx, member, detail)
-	if r := e.recheck(ctx, a, detail); r.Verdict != rollout.Success {
+	if r := e.checkForConcurrentChanges(ctx, a, detail); r.Verdict != rollout.Success {
 		r.Untouched = true
 		return r
 	}
@@ -41,7 +41,7 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 		return rollout.Result{Verdict: rollout.Defer}
 	}
 	detail.Digest = p.Digest
-	results := &outputs{member: member}
+	results := &planOutputs{member: member}
 	for i, step := range p.Steps {
 		var result memberResult
 		if a.Resumed {
@@ -88,7 +88,8 @@ func (a *memberResult) changedNothing(step plan.Step) bool {
 
 // recheck reads the objects again just before they are changed. A user may have deployed directly to the member since
 // the dry run, and the rollout must not overwrite that newer change.
-func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *memberDetail) rollout.Result {
+func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.Apply,
+	detail *memberDetail) rollout.Result {
 	e.mu.Lock()
 	overlapped := e.detail.Overlapped[a.Member]
 	e.mu.Unlock()
@@ -97,7 +98,7 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 		if !tracked || t.Before == nil || step.Op.GetDelete() != nil {
 			continue
 		}
-		live, res := e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
+		live, res := e.g.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
 		if !res.ok() {
 			e.recordDisconnected(res)
 			return e.stepFailure(a.Member, step, res.problem(nil, step.Secret))
@@ -112,7 +113,7 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 		maybeOwnChange := a.Resumed && (t.Expected == nil || step.Recreate)
 		switch {
 		case hasVersionCollision(step, live):
-			return rollout.Result{Verdict: rollout.Conflict, Problem: versionCollision(step)}
+			return rollout.Result{Verdict: rollout.Conflict, Problem: versionCollisionProblem(step)}
 		case step.Ref.IsController() && !unchanged && !maybeOwnChange && !overlapped:
 			return rollout.Result{Verdict: rollout.Conflict,
 				Problem: problemf("%s was changed after the rollout started", step.Ref)}
@@ -147,7 +148,7 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 			return memberResult{member: member, err: errTakenOver}
 		}
 		// The ID is a duplicate while the previous owner, in this process, still waits for the operation.
-		a := e.g.call(ctx, member, op, true)
+		a := e.g.runOnMember(ctx, member, op, true)
 		if !errors.Is(a.err, link.ErrDuplicate) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return a
 		}
@@ -155,7 +156,7 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 }
 
 // isTracked reports whether the rollout records the state of a step's object after the change.
-func isTracked(step plan.Step) bool {
+func needsFingerprint(step plan.Step) bool {
 	return !step.Traffic && step.Op.GetDelete() == nil &&
 		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
 }
@@ -164,13 +165,13 @@ func isTracked(step plan.Step) bool {
 // returns the failed result.
 func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
 	result memberResult) memberResult {
-	if !isTracked(step) {
+	if !needsFingerprint(step) {
 		return successResult(result.member)
 	}
-	live, err := result.object()
+	live, err := result.decodeObject()
 	if err != nil { // Only apply, create and replace print the object.
 		var a memberResult
-		if live, a = e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
+		if live, a = e.g.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
 			return a
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // ledgerTTL is how long agents are guaranteed to retain the IDs of changes (link.LedgerConfig.Retain).
 const ledgerTTL = 9 * time.Minute
 
-var errUnknownResult = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
+var errUnknownOutcome = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
 
 // awaitLedger waits for the agent process that served a member when its wave started. It reports whether that process
 // is connected and its ledger still lists the steps that it ran.
@@ -58,7 +58,7 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
+	live, a := e.g.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].Before, live.Fingerprint()
 	switch {
 	case !a.ok():
@@ -76,5 +76,5 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	case ran && before != nil && before.FullHash != current.FullHash:
 		return successResult(member)
 	}
-	return memberResult{member: member, err: errUnknownResult}
+	return memberResult{member: member, err: errUnknownOutcome}
 }

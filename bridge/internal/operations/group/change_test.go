@@ -171,7 +171,7 @@ func TestGroups_LimitAndReleaseBufferedOutput(t *testing.T) {
 		g := w.groups()
 		logs := &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{}}}
 		outcome, err := g.Run(t.Context(), "shops", logs, false, io.Discard)
-		problem := (&memberResult{outcome: outcome, err: err}).message(nil)
+		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
 		if !strings.Contains(problem, "too large to merge") {
 			t.Errorf("%.200s", problem)
 		}

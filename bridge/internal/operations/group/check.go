@@ -22,33 +22,33 @@ const (
 )
 
 // checker waits until one member is healthy with the rollout's change.
-type checker struct {
+type healthChecker struct {
 	*execution
 
-	name   string
-	detail *memberDetail
+	memberName string
+	detail     *memberDetail
 	// steps has the last step for each object.
-	steps  []plan.Step
-	report func(reason string)
+	steps          []plan.Step
+	reportProgress func(reason string)
 }
 
 // observation is the state of one object. Its result is nil while the object is progressing.
-type observation struct {
+type objectStatus struct {
 	result *rollout.Result
 	// reason and version describe a progressing object. version is empty if the object could not be read.
-	reason, version string
+	reason, resourceVersion string
 }
 
 // check waits until every workload in a member is healthy and every object still has the rollout's change.
-func (e *execution) check(ctx context.Context, a rollout.Check, report func(reason string)) rollout.Result {
-	c := &checker{execution: e, name: a.Member, detail: e.member(a.Member), report: report}
-	defer e.setMember(a.Member, c.detail)
+func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.Check, report func(reason string)) rollout.Result {
+	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member), reportProgress: report}
+	defer e.setMemberDetail(a.Member, c.detail)
 	p, timeout := e.plans[a.Member], a.Timeout
 	if p.hasFailed() {
 		return rollout.Result{Problem: p.problem}
 	}
 	for _, step := range p.Steps {
-		if !isTracked(step) {
+		if !needsFingerprint(step) {
 			continue
 		}
 		c.steps = slices.DeleteFunc(c.steps, func(s plan.Step) bool { return s.Ref.Key() == step.Ref.Key() })
@@ -65,7 +65,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 	defer cancel()
 	reason := "the resource could not be read"
 	for verify := a.Verify; ctx.Err() == nil; verify = true {
-		step, o := c.inspect(ctx, verify)
+		step, o := c.observeAll(ctx, verify)
 		if o.result != nil {
 			return *o.result
 		}
@@ -73,7 +73,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 		for until := time.Now().Add(watchTimeout); o.result == nil && ctx.Err() == nil; {
 			if o.reason != reason {
 				reason = o.reason
-				c.report(reason)
+				c.reportProgress(reason)
 			}
 			if time.Now().After(until) {
 				break
@@ -89,7 +89,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 
 // inspect reads the workloads, and with verify all other objects too. It returns the first failure, or else the first
 // object that is progressing, or else a success.
-func (c *checker) inspect(ctx context.Context, verify bool) (step plan.Step, worst observation) {
+func (c *healthChecker) observeAll(ctx context.Context, verify bool) (step plan.Step, worst objectStatus) {
 	worst.result = &rollout.Result{Verdict: rollout.Success}
 	for _, s := range c.steps {
 		if !verify && !s.Ref.IsWorkload() || c.detail.Objects[s.Ref.Key()].Finished {
@@ -106,37 +106,37 @@ func (c *checker) inspect(ctx context.Context, verify bool) (step plan.Step, wor
 }
 
 // awaitChange returns the next state of an object.
-func (c *checker) awaitChange(ctx context.Context, step plan.Step, last observation) observation {
+func (c *healthChecker) awaitChange(ctx context.Context, step plan.Step, last objectStatus) objectStatus {
 	start := time.Now()
-	o := c.observe(ctx, step, last.version)
-	if o.result == nil && (o.version == last.version || o.version == "") {
+	o := c.observe(ctx, step, last.resourceVersion)
+	if o.result == nil && (o.resourceVersion == last.resourceVersion || o.resourceVersion == "") {
 		// The agent is disconnected, or it is too old to watch.
 		_ = backoff.Sleep(ctx, retryInterval-time.Since(start)) // The caller checks ctx.
 	}
 	return o
 }
 
-func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion string) observation {
+func (c *healthChecker) observe(ctx context.Context, step plan.Step, afterVersion string) objectStatus {
 	key := step.Ref.Key()
 	t, tracked := c.detail.Objects[key]
 	if !tracked {
 		t.Ref = step.Ref
 	}
-	live, a := c.g.get(ctx, c.name, t.Ref, afterVersion)
+	live, a := c.g.getObject(ctx, c.memberName, t.Ref, afterVersion)
 	if !a.ok() {
 		// The agent ends a read at the deadline, possibly just before ctx ends. That must not replace the real reason.
 		if deadline, _ := ctx.Deadline(); time.Until(deadline) < retryInterval {
 			<-ctx.Done()
 		}
-		return observation{reason: t.Ref.String() + ": " + a.problem(nil, step.Secret).Reason}
+		return objectStatus{reason: t.Ref.String() + ": " + a.problem(nil, step.Secret).Reason}
 	}
 	current := live.Fingerprint()
 	if t.After == nil { // Release 0.2.0 applied the change and kept no fingerprint.
 		t.After = &current
 		c.detail.Objects[key] = t
 	}
-	finalResult := func(verdict rollout.Verdict, format string, args ...any) observation {
-		return observation{result: &rollout.Result{Verdict: verdict, Problem: problemf(format, args...)}}
+	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
+		return objectStatus{result: &rollout.Result{Verdict: verdict, Problem: problemf(format, args...)}}
 	}
 	switch {
 	case live == nil && t.Ref.RunsOnce():
@@ -161,5 +161,5 @@ func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion stri
 	case health.Failed:
 		return finalResult(rollout.Failure, "%s", text)
 	}
-	return observation{reason: text, version: live.Map("metadata").Text("resourceVersion")}
+	return objectStatus{reason: text, resourceVersion: live.Map("metadata").Text("resourceVersion")}
 }

@@ -190,7 +190,7 @@ func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
 				return doneOutcome(), output, nil
 			}
 			outcome, err := g.Run(t.Context(), "shops", applyWeb(crashingImage).op(), true, io.Discard)
-			expectText(t, (&memberResult{outcome: outcome, err: err}).message(nil), "shop-00: not healthy")
+			expectText(t, (&memberResult{outcome: outcome, err: err}).errorMessage(nil), "shop-00: not healthy")
 			w.expect(t, webKey, "crash - -", imageField)
 		})
 	}

@@ -36,10 +36,10 @@ type CircuitBreaker struct {
 	maxFailurePercent func() int
 	log               *slog.Logger
 
-	mu               sync.Mutex
-	refreshedAt      time.Time
-	changed, failing int
-	open             bool
+	mu                               sync.Mutex
+	refreshedAt                      time.Time
+	changedAccounts, failingAccounts int
+	open                             bool
 }
 
 // NewCircuitBreaker returns a closed breaker. Call Run to keep it up to date.
@@ -81,11 +81,11 @@ func (b *CircuitBreaker) Problem() string {
 	if !b.open {
 		return ""
 	}
-	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failing, b.changed, failureWindow)
+	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failingAccounts, b.changedAccounts, failureWindow)
 }
 
 // check is like Problem, but refreshes the failure counts first.
-func (b *CircuitBreaker) check(ctx context.Context) string {
+func (b *CircuitBreaker) refreshedProblem(ctx context.Context) string {
 	b.refresh(ctx, failureCountTTL)
 	return b.Problem()
 }
@@ -119,7 +119,7 @@ func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
 	}
 	b.mu.Lock()
 	wasOpen := b.open
-	b.refreshedAt, b.changed, b.failing = time.Now(), changed, failing
+	b.refreshedAt, b.changedAccounts, b.failingAccounts = time.Now(), changed, failing
 	b.open = failing >= minFailingAccounts && failing*100 > changed*maxPercent
 	isOpen := b.open
 	b.mu.Unlock()

@@ -47,7 +47,7 @@ func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 			return nil, "", nil
 		}
 		outcome, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard)
-		problem := (&memberResult{outcome: outcome, err: err}).message(applyOp)
+		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(applyOp)
 		if len(w.changed) != 1 || !strings.Contains(problem, "stopped in wave 1 of 3") ||
 			!strings.Contains(problem, "failed in 9 of the 10") {
 			t.Errorf("changed %v: %s", w.changed, problem)

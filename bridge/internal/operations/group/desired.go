@@ -18,7 +18,7 @@ const (
 	// desiredStateTTL is how long an object stays in the desired state without a deploy.
 	desiredStateTTL = 90 * 24 * time.Hour
 	// maxKeyLength is the width of the table's column. A name has at most 253 characters and a namespace 63.
-	maxKeyLength = 400
+	maxObjectKeyLength = 400
 )
 
 // DesiredStateStore keeps the last deployed manifest of each object of a group, for Sync (store.Store).
@@ -39,7 +39,7 @@ func desiredStateEncryptionContext(group, object string) string {
 // updateDesiredState runs before a state is saved, so a rollout does not start or succeed until it has. It can be
 // repeated.
 func (e *execution) updateDesiredState(ctx context.Context, state rollout.State) error {
-	if e.sync || state.Started == 0 {
+	if e.isSync || state.Started == 0 {
 		return nil
 	}
 	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
@@ -62,13 +62,13 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	}
 	// The heartbeat keeps a newer rollout waiting. If a newer rollout has already requested a stop, its desired state
 	// takes precedence.
-	if err := e.write(ctx, rollout.Save{}); err != nil {
+	if err := e.writeJournal(ctx, rollout.Save{}); err != nil {
 		return err
 	}
 	if signals, err := e.g.Journal.RolloutSignals(ctx, e.id); err != nil || signals.StopReason != "" {
 		return err
 	}
-	return e.storeDesired(ctx, steps)
+	return e.storeDesiredState(ctx, steps)
 }
 
 // markOutdated marks every object that the rollout changes as outdated.
@@ -103,7 +103,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 }
 
 // storeDesired records the result of a successful rollout. An object that was patched or rolled back stays outdated.
-func (e *execution) storeDesired(ctx context.Context, steps []plan.Step) error {
+func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) error {
 	e.mu.Lock()
 	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.WasCurrent
 	e.mu.Unlock()
@@ -117,7 +117,8 @@ func (e *execution) storeDesired(ctx context.Context, steps []plan.Step) error {
 		switch key := step.Ref.Key(); {
 		case step.Op.GetScale() != nil && wasCurrent:
 			err = e.g.DesiredState.ScaleGroupObject(ctx, e.spec.Name, key, step.Op.GetScale().GetReplicas())
-		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.RunsOnce() && len(key) <= maxKeyLength:
+		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.RunsOnce() &&
+			len(key) <= maxObjectKeyLength:
 			err = e.storeManifest(ctx, key, step)
 		}
 		if err != nil {

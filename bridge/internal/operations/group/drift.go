@@ -19,11 +19,11 @@ import (
 // The stored state alone does not prove that it is current: the database may have been restored, or the object may have
 // been changed or deleted through other accounts. A sync therefore applies an object only if at least one member runs
 // it now, and at least as many members run it as run other versions.
-type driftCheck struct {
+type driftDetector struct {
 	g *Groups
 	// objects are in the order in which they can be applied.
-	objects  []*desiredObject
-	outdated []string
+	objects      []*desiredObject
+	outdatedKeys []string
 
 	mu sync.Mutex // guards desiredObject.live
 }
@@ -34,63 +34,69 @@ type desiredObject struct {
 	plan *plan.Plan
 	step plan.Step
 	// replicas is set if the object was scaled after it was deployed.
-	replicas *int32
-	live     map[string]liveState
+	replicas      *int32
+	stateByMember map[string]memberObjectState
 }
 
 // liveState is the state of a desired object in one member.
-type liveState struct {
+type memberObjectState struct {
 	// current reports that the manifest was the last one applied, and drifted that the object was changed since.
-	current, drifted bool
-	missing          bool
-	content          string
-	replicas         int64
+	hasDesiredManifest, drifted bool
+	missing                     bool
+	contentHash                 string
+	replicas                    int64
 
 	problem                  string
-	notAllowed, disconnected bool
+	outOfScope, disconnected bool
 }
 
 // checkDrift reads the desired objects in the selected members. An object that is out of sync in any selected member is
 // then read in all members.
-func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftCheck, error) {
-	s := &driftCheck{g: g}
-	if err := s.load(ctx, group); err != nil {
+func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftDetector, error) {
+	s := &driftDetector{g: g}
+	if err := s.loadDesiredState(ctx, group); err != nil {
 		return nil, err
 	}
-	forEachMember(selected, func(_ int, member string) { s.read(ctx, member, s.objects) })
+	forEachMember(selected, func(_ int, member string) { s.readObjects(ctx, member, s.objects) })
 	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *desiredObject) bool {
-		return o.count(func(state liveState) bool { return !state.current && state.problem == "" }) == 0
+		return o.countMembers(func(state memberObjectState) bool {
+			return !state.hasDesiredManifest && state.problem == ""
+		}) == 0
 	})
 	forEachMember(members, func(_ int, member string) {
 		if !slices.Contains(selected, member) {
-			s.read(ctx, member, needed)
+			s.readObjects(ctx, member, needed)
 		}
 		s.detectDrift(ctx, member, needed)
 	})
 	for _, o := range needed {
-		running := o.count(func(state liveState) bool { return state.current && !state.drifted })
-		other := o.count(func(state liveState) bool { return state.problem == "" && !state.missing }) - running
+		running := o.countMembers(func(state memberObjectState) bool {
+			return state.hasDesiredManifest && !state.drifted
+		})
+		other := o.countMembers(func(state memberObjectState) bool {
+			return state.problem == "" && !state.missing
+		}) - running
 		if running == 0 || other > running {
-			s.outdated = append(s.outdated, o.key)
+			s.outdatedKeys = append(s.outdatedKeys, o.key)
 			s.objects = slices.DeleteFunc(s.objects, func(other *desiredObject) bool { return other == o })
 		}
 	}
 	return s, ctx.Err()
 }
 
-func (s *driftCheck) load(ctx context.Context, group string) error {
+func (s *driftDetector) loadDesiredState(ctx context.Context, group string) error {
 	rows, err := s.g.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
 	if err != nil {
 		return err
 	}
 	for _, row := range rows {
-		o, err := s.decode(ctx, row)
+		o, err := s.decodeObject(ctx, row)
 		switch {
 		case err != nil:
 			return fmt.Errorf("resource %s: %w", row.Object, err)
 		case o.step.Ref.RunsOnce(): // Release 0.2.0 stored Jobs and Pods.
 		case row.UntrackedChanges > 0:
-			s.outdated = append(s.outdated, row.Object)
+			s.outdatedKeys = append(s.outdatedKeys, row.Object)
 		default:
 			s.objects = append(s.objects, o)
 		}
@@ -106,7 +112,7 @@ func (s *driftCheck) load(ctx context.Context, group string) error {
 	return nil
 }
 
-func (s *driftCheck) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
+func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
 	content, err := s.g.Encrypter.Decrypt(desiredStateEncryptionContext(row.Group, row.Object), row.EncryptedManifest)
 	if err != nil {
 		return nil, err
@@ -123,23 +129,24 @@ func (s *driftCheck) decode(ctx context.Context, row store.GroupObject) (*desire
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
 	return &desiredObject{
-		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas, live: map[string]liveState{},
+		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas,
+		stateByMember: map[string]memberObjectState{},
 	}, nil
 }
 
 // read reads objects in one member. It stops at a disconnected agent.
-func (s *driftCheck) read(ctx context.Context, member string, objects []*desiredObject) {
+func (s *driftDetector) readObjects(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
-		var state liveState
+		var state memberObjectState
 		if err := s.g.validateScope(ctx, member, o.plan); err != nil {
-			state.problem, state.notAllowed = err.Error(), true
-		} else if live, a := s.g.get(ctx, member, o.step.Ref, ""); !a.ok() {
+			state.problem, state.outOfScope = err.Error(), true
+		} else if live, a := s.g.getObject(ctx, member, o.step.Ref, ""); !a.ok() {
 			state.problem, state.disconnected = a.problem(nil, o.step.Secret).Reason, a.isDisconnected()
 		} else {
 			fingerprint := live.Fingerprint()
-			state.missing, state.content, state.replicas = live == nil, fingerprint.Content, fingerprint.Replicas
-			state.current = live != nil &&
-				(live.WasAppliedFrom(o.step.Manifest) || o.keepsCapacity() && live.HasContent(o.step.Manifest))
+			state.missing, state.contentHash, state.replicas = live == nil, fingerprint.Content, fingerprint.Replicas
+			state.hasDesiredManifest = live != nil &&
+				(live.WasAppliedFrom(o.step.Manifest) || o.usesSourceCapacity() && live.HasContent(o.step.Manifest))
 		}
 		s.recordState(o, member, state)
 		if state.disconnected {
@@ -150,33 +157,34 @@ func (s *driftCheck) read(ctx context.Context, member string, objects []*desired
 
 // detectDrift finds the objects that were changed without an apply, such as by a rollback. A dry run of the manifest
 // would change them back.
-func (s *driftCheck) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
+func (s *driftDetector) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		s.mu.Lock()
-		state := o.live[member]
+		state := o.stateByMember[member]
 		s.mu.Unlock()
-		if !state.current || !o.step.Ref.IsController() && !o.step.Ref.Is("configMap", "secret") {
+		if !state.hasDesiredManifest || !o.step.Ref.IsController() && !o.step.Ref.Is("configMap", "secret") {
 			continue
 		}
 		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
-		a := s.g.call(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
+		a := s.g.runOnMember(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
 		cancel()
 		// For a member that is frozen, or whose webhooks reject dry runs, only the last applied manifest is compared.
-		if expected, err := a.object(); a.ok() && err == nil && expected.Fingerprint().Content != state.content {
+		if expected, err := a.decodeObject(); a.ok() && err == nil &&
+			expected.Fingerprint().Content != state.contentHash {
 			state.drifted = true
 			s.recordState(o, member, state)
 		}
 	}
 }
 
-func (s *driftCheck) recordState(o *desiredObject, member string, state liveState) {
+func (s *driftDetector) recordState(o *desiredObject, member string, state memberObjectState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o.live[member] = state
+	o.stateByMember[member] = state
 }
 
-func (o *desiredObject) count(matches func(liveState) bool) (n int) {
-	for _, state := range o.live {
+func (o *desiredObject) countMembers(matches func(memberObjectState) bool) (n int) {
+	for _, state := range o.stateByMember {
 		if matches(state) {
 			n++
 		}
@@ -185,7 +193,7 @@ func (o *desiredObject) count(matches func(liveState) bool) (n int) {
 }
 
 // keepsCapacity reports whether each member keeps its own number of replicas.
-func (o *desiredObject) keepsCapacity() bool {
+func (o *desiredObject) usesSourceCapacity() bool {
 	return o.step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
 		o.step.Ref.Is("deployment", "replicaSet", "statefulSet")
 }

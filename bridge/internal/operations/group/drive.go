@@ -28,23 +28,23 @@ type driver struct {
 
 	machine *rollout.Machine
 	// workCtx outlives the caller's context, because canceling a change in flight would make its result unknown.
-	workCtx context.Context
-	events  chan func()
-	running sync.WaitGroup
+	workCtx          context.Context
+	events           chan func()
+	actionGoroutines sync.WaitGroup
 	// writesInFlight counts the running applies and saves.
 	writesInFlight int
 	suspended      bool
 
-	lastLine     string
-	lastWave     int
-	lastReported time.Time
+	lastProgressLine string
+	lastProgressWave int
+	lastProgressAt   time.Time
 }
 
 // drive runs a machine until the rollout ends or needs new plans. It returns an error if the rollout can be resumed.
-func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, error) {
+func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	d := &driver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrent)}
-	defer d.running.Wait()
+	d := &driver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
+	defer d.actionGoroutines.Wait()
 	defer cancel()
 	ticker := time.NewTicker(rollout.TickInterval)
 	defer ticker.Stop()
@@ -53,10 +53,10 @@ func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, erro
 		switch {
 		case e.takenOver.Load():
 			d.suspend()
-			return result{}, errTakenOver
+			return executionResult{}, errTakenOver
 		case errors.Is(ctx.Err(), context.Canceled) && e.resumable:
 			d.suspend()
-			return result{}, ctx.Err()
+			return executionResult{}, ctx.Err()
 		case errors.Is(ctx.Err(), context.Canceled):
 			m.Stop("the command was canceled")
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
@@ -67,9 +67,9 @@ func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, erro
 			case rollout.Finish:
 				return e.finish(ctx, a.State), nil
 			case rollout.Replan:
-				return result{replan: &a}, nil
+				return executionResult{replan: &a}, nil
 			default:
-				d.start(ctx, action)
+				d.startAction(ctx, action)
 			}
 		}
 		d.reportProgress()
@@ -84,38 +84,40 @@ func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, erro
 	}
 }
 
-func (d *driver) start(ctx context.Context, action rollout.Action) {
+func (d *driver) startAction(ctx context.Context, action rollout.Action) {
 	m := d.machine
 	switch a := action.(type) {
 	case rollout.DryRun:
-		d.running.Go(func() {
+		d.actionGoroutines.Go(func() {
 			r := d.dryRun(ctx, a.Member)
-			d.send(func() { m.DryRunEnded(a.Member, r) })
+			d.sendEvent(func() { m.DryRunEnded(a.Member, r) })
 		})
 	case rollout.Apply:
 		d.writesInFlight++
-		d.running.Go(func() {
+		d.actionGoroutines.Go(func() {
 			workCtx, cancel := d.workCtx, func() {}
 			if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 				workCtx, cancel = context.WithDeadline(workCtx, deadline)
 			}
 			defer cancel()
 			r := d.apply(workCtx, a, d.mayChange)
-			d.send(func() {
+			d.sendEvent(func() {
 				d.writesInFlight--
 				m.ApplyEnded(a.Member, r)
 			})
 		})
 	case rollout.Check:
-		d.running.Go(func() {
-			r := d.check(d.workCtx, a, func(reason string) { d.send(func() { m.CheckProgressed(a.Member, reason) }) })
-			d.send(func() { m.CheckEnded(time.Now(), a.Member, r) })
+		d.actionGoroutines.Go(func() {
+			r := d.waitUntilHealthy(d.workCtx, a, func(reason string) {
+				d.sendEvent(func() { m.CheckProgressed(a.Member, reason) })
+			})
+			d.sendEvent(func() { m.CheckEnded(time.Now(), a.Member, r) })
 		})
 	case rollout.Save:
 		d.writesInFlight++
-		d.running.Go(func() {
+		d.actionGoroutines.Go(func() {
 			signals, err := d.save(d.workCtx, a)
-			d.send(func() {
+			d.sendEvent(func() {
 				d.writesInFlight--
 				if d.saveFailed = err != nil; d.saveFailed {
 					m.SaveFailed(time.Now(), err.Error())
@@ -130,7 +132,7 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 // mayChange calls Machine.MayChange on behalf of an action's goroutine.
 func (d *driver) mayChange() bool {
 	reply := make(chan bool, 1)
-	d.send(func() { reply <- !d.suspended && d.machine.MayChange(time.Now()) })
+	d.sendEvent(func() { reply <- !d.suspended && d.machine.MayChange(time.Now()) })
 	select {
 	case allowed := <-reply:
 		return allowed
@@ -139,7 +141,7 @@ func (d *driver) mayChange() bool {
 	}
 }
 
-func (d *driver) send(event func()) {
+func (d *driver) sendEvent(event func()) {
 	select {
 	case d.events <- event:
 	case <-d.workCtx.Done():
@@ -159,7 +161,7 @@ func (d *driver) suspend() {
 			return
 		}
 	}
-	if state := d.machine.State(); d.recorded && !d.takenOver.Load() && state.Waves() > 0 {
+	if state := d.machine.State(); d.inJournal && !d.takenOver.Load() && state.Waves() > 0 {
 		if _, err := d.save(d.workCtx, rollout.Save{State: state, Changed: true}); err != nil && !d.takenOver.Load() {
 			d.g.Log.Warn("failed to record a suspended rollout", "group", d.spec.Name, "rollout", d.id,
 				"error", err.Error())
@@ -171,12 +173,12 @@ func (d *driver) reportProgress() {
 	if d.onProgress == nil {
 		return
 	}
-	state, since := d.machine.State(), time.Since(d.lastReported)
-	if state.Outcome != rollout.Running || state.Started == d.lastWave && since < minProgressInterval {
+	state, since := d.machine.State(), time.Since(d.lastProgressAt)
+	if state.Outcome != rollout.Running || state.Started == d.lastProgressWave && since < minProgressInterval {
 		return
 	}
-	if line := state.Progress(); line != "" && (line != d.lastLine || since >= maxProgressInterval) {
-		d.lastLine, d.lastWave, d.lastReported = line, state.Started, time.Now()
+	if line := state.Progress(); line != "" && (line != d.lastProgressLine || since >= maxProgressInterval) {
+		d.lastProgressLine, d.lastProgressWave, d.lastProgressAt = line, state.Started, time.Now()
 		d.onProgress("group " + d.spec.Name + ": " + line)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
 // objects.
 func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
-	p, detail := e.plans[member], e.member(member)
+	p, detail := e.plans[member], e.memberDetail(member)
 	defer e.recordClaims(member, detail)
 	if p.hasFailed() {
 		return e.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
@@ -25,7 +25,7 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	detail.Digest = p.Digest
 	for i, step := range p.Steps {
 		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
-			if r, ok := e.takeBaseline(ctx, member, step, detail); !ok || detail.Inherited {
+			if r, ok := e.recordBaseline(ctx, member, step, detail); !ok || detail.Inherited {
 				return r
 			}
 		}
@@ -38,7 +38,7 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 		}
 		e.recordDeletions(step, a.outcome.GetEffects())
 		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && step.Manifest != nil {
-			if expected, err := a.object(); err == nil {
+			if expected, err := a.decodeObject(); err == nil {
 				t.Ref, t.Expected = expected.Ref(), new(expected.Fingerprint())
 				detail.Objects[step.Ref.Key()] = t
 			}
@@ -69,14 +69,14 @@ func needsBaseline(step plan.Step) bool {
 		step.Manifest == nil && !step.IsIdempotent()
 }
 
-func (e *execution) takeBaseline(ctx context.Context, member string, step plan.Step,
+func (e *execution) recordBaseline(ctx context.Context, member string, step plan.Step,
 	detail *memberDetail) (_ rollout.Result, ok bool) {
-	live, a := e.g.getWithRetry(ctx, e.agentDeadline, member, step.Ref)
+	live, a := e.g.getObjectWithRetry(ctx, e.agentDeadline, member, step.Ref)
 	if !a.ok() {
 		return e.skipIfDisconnected(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.isDisconnected()), false
 	}
 	if hasVersionCollision(step, live) {
-		return e.stepFailure(member, step, versionCollision(step)), false
+		return e.stepFailure(member, step, versionCollisionProblem(step)), false
 	}
 	t, inherited, err := e.inheritFromPreviousAttempt(member, step, live.Fingerprint())
 	if err != nil {
@@ -96,19 +96,19 @@ func (e *execution) takeBaseline(ctx context.Context, member string, step plan.S
 // member and the object has not changed since. It returns an error if that cannot be determined.
 func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
 	found bool, err error) {
-	if e.previous == nil {
+	if e.previousAttempt == nil {
 		return trackedObject{}, false, nil
 	}
-	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
-	detail := e.previous.detail.Members[member]
-	t, tracked := detail.find(step.Ref.Key())
+	i := slices.IndexFunc(e.previousAttempt.state.Members, func(m rollout.Member) bool { return m.Name == member })
+	detail := e.previousAttempt.detail.Members[member]
+	t, tracked := detail.findObject(step.Ref.Key())
 	// The previous attempt may have stopped before a member that an even earlier attempt changed.
-	if i < 0 || !tracked || !e.previous.state.Members[i].Changed && !detail.Inherited {
+	if i < 0 || !tracked || !e.previousAttempt.state.Members[i].Changed && !detail.Inherited {
 		return trackedObject{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil
 	switch {
-	case restart && e.previous.state.Members[i].Phase == rollout.Failed:
+	case restart && e.previousAttempt.state.Members[i].Phase == rollout.Failed:
 		return trackedObject{}, false, nil // A second restart may be what makes it healthy.
 	case t.After != nil:
 		return t, t.After.FullHash == live.FullHash, nil
@@ -119,7 +119,7 @@ func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, li
 		return t, true, nil
 	}
 	return trackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
-		"member accounts directly", e.previous.row.ID, step.Ref)
+		"member accounts directly", e.previousAttempt.row.ID, step.Ref)
 }
 
 // hasVersionCollision reports whether a step would overwrite an existing version with different content.
@@ -127,7 +127,7 @@ func hasVersionCollision(step plan.Step, live plan.Object) bool {
 	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
 }
 
-func versionCollision(step plan.Step) rollout.Problem {
+func versionCollisionProblem(step plan.Step) rollout.Problem {
 	return problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
 }
 
@@ -147,10 +147,10 @@ func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Ste
 }
 
 func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) memberResult {
-	return awaitAgent(ctx, e.agentDeadline, func() memberResult {
+	return retryWhileDisconnected(ctx, e.agentDeadline, func() memberResult {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
-		return e.g.call(ctx, member, plan.AsDryRun(op), false)
+		return e.g.runOnMember(ctx, member, plan.AsDryRun(op), false)
 	})
 }
 
@@ -158,7 +158,7 @@ func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Oper
 // change.
 func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
 	a memberResult) memberResult {
-	step, message := p.Steps[i], a.message(nil)
+	step, message := p.Steps[i], a.errorMessage(nil)
 	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		return a
 	}
@@ -166,7 +166,7 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	if strings.Contains(message, "does not support dry run") || step.Traffic && a.isNotFound() {
 		return successResult(a.member)
 	}
-	if definition, found := p.Definition(i); found {
+	if definition, found := p.FindCRDStep(i); found {
 		t := detail.Objects[definition.Ref.Key()]
 		if t.Before == nil || t.Expected == nil || t.Before.FullHash != t.Expected.FullHash {
 			return successResult(a.member) // The cluster validated the object against a missing or older definition.
@@ -196,7 +196,7 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 	}
 	op.GetCreate().Namespace = ""
 	a := e.dryRunOp(ctx, member, op)
-	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.message(nil), "denied") {
+	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.errorMessage(nil), "denied") {
 		return a
 	}
 	return successResult(member)

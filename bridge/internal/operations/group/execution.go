@@ -20,51 +20,51 @@ var errTakenOver = errors.New("another bridge has taken over the rollout")
 
 // execution is one owner's run of a rollout.
 type execution struct {
-	request
+	rolloutRequest
 
 	g *Groups
 	// agentDeadline is when the dry run stops waiting for disconnected agents.
 	agentDeadline time.Time
 	// previous is the attempt that this rollout retries, or nil.
-	previous *record
+	previousAttempt *journalRecord
 	// undoable limits an undo to the members that stopped rollouts changed. It is nil for no limit.
-	undoable  map[string][]trackedObject
-	takenOver atomic.Bool
+	undoableChanges map[string][]trackedObject
+	takenOver       atomic.Bool
 	// anyDisconnected reports that a member failed because its agent is disconnected.
 	anyDisconnected atomic.Bool
 	// saveFailed reports that the last write to the journal failed. Only the goroutine of drive uses it.
 	saveFailed bool
 
 	// Only one Save runs at a time, and only it uses these fields.
-	row      store.Rollout
-	excluded []string
-	recorded bool
+	row             store.Rollout
+	excludedMembers []string
+	inJournal       bool
 	// ordered reports that no older rollout blocks this rollout anymore.
-	ordered bool
+	unblocked bool
 
 	mu     sync.Mutex
-	detail detail
+	detail rolloutDetail
 	// outputs are from the first member that applied the change.
-	outputs      *outputs
+	outputs      *planOutputs
 	outputsSaved bool
 	// failedObjects has the key of the object whose step failed, by member.
 	failedObjects map[string]string
 }
 
-func (e *execution) reportLine(line string) {
+func (e *execution) reportProgressLine(line string) {
 	if e.onProgress != nil {
 		e.onProgress(line)
 	}
 }
 
 // member returns a copy of what is known about a member. Only one action runs on a member at a time.
-func (e *execution) member(name string) *memberDetail {
+func (e *execution) memberDetail(name string) *memberDetail {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.detail.Members[name].clone()
 }
 
-func (e *execution) setMember(name string, m *memberDetail) {
+func (e *execution) setMemberDetail(name string, m *memberDetail) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.detail.Members[name] = m.clone()

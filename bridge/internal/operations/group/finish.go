@@ -15,18 +15,18 @@ import (
 // This file reports the result of a rollout in metrics, in the log and to the plugin.
 
 // result is how an execution ended.
-type result struct {
+type executionResult struct {
 	// replan is set if the rollout needs new plans before it can continue.
 	replan       *rollout.Replan
 	state        rollout.State
 	errorMessage string
 	warnings     []string
 	// outputs is nil if no step ran.
-	outputs *outputs
+	outputs *planOutputs
 }
 
 // finish reports a rollout that has just ended.
-func (e *execution) finish(ctx context.Context, state rollout.State) result {
+func (e *execution) finish(ctx context.Context, state rollout.State) executionResult {
 	e.g.metrics.recordOutcome(state.Outcome)
 	level := slog.LevelWarn
 	if state.Outcome == rollout.Complete {
@@ -39,8 +39,8 @@ func (e *execution) finish(ctx context.Context, state rollout.State) result {
 		"notStarted", state.Count(rollout.Pending), "reason", stored, "duration", time.Since(e.requestedAt))
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r := result{state: state, outputs: e.outputs}
-	r.errorMessage, r.warnings = resultMessages(e.spec.Name, state, !e.sync)
+	r := executionResult{state: state, outputs: e.outputs}
+	r.errorMessage, r.warnings = resultMessages(e.spec.Name, state, !e.isSync)
 	return r
 }
 
@@ -59,7 +59,7 @@ func resultMessages(group string, state rollout.State, detailed bool) (errorMess
 }
 
 // respond ends the stream with a request for plans or with the result.
-func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse)) {
+func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.RolloutResponse)) {
 	if res.replan != nil {
 		planRequest := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members,
 			Wave: uint32(res.replan.Wave)}
@@ -75,13 +75,14 @@ func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse))
 			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.spec.Name, r.id,
 				res.state.Count(rollout.Healthy, rollout.Applied), n))
 		}
-		end.Member, end.Outputs = r.render(res.outputs)
+		end.Member, end.Outputs = r.renderOutputs(res.outputs)
 	}
 	send(resultFrame(end))
 }
 
 // render returns kubectl's output for each command of one member's plan.
-func (r *request) render(o *outputs) (member string, rendered []*clouddriverv1.RolloutResponse_Output) {
+func (r *rolloutRequest) renderOutputs(o *planOutputs) (member string,
+	rendered []*clouddriverv1.RolloutResponse_Output) {
 	if o != nil {
 		member = o.member
 	} else if i := slices.IndexFunc(r.members, func(name string) bool { return !r.plans[name].hasFailed() }); i >= 0 {

@@ -266,7 +266,7 @@ func runOn(ctx context.Context, g *Groups, op *linkv1.Operation, mutation bool) 
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	var out bytes.Buffer
 	outcome, err := g.Run(ctx, "shops", op, mutation, &out)
-	return out.String(), (&memberResult{outcome: outcome, err: err}).message(op)
+	return out.String(), (&memberResult{outcome: outcome, err: err}).errorMessage(op)
 }
 
 // rollOut runs a stage and returns its error message.

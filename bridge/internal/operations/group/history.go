@@ -18,18 +18,18 @@ import (
 
 const (
 	// retryTTL is how long after a stopped rollout the same change counts as its retry.
-	retryTTL = time.Hour
+	retryDetectionPeriod = time.Hour
 	// maxHistory limits the earlier rollouts of an object that are considered.
-	maxHistory = 50
+	maxHistoryRollouts = 50
 )
 
 // unrepeatableStep returns the only step of the plans if it is a JSON patch, a restart or an undo.
-func (e *execution) unrepeatableStep() (plan.Step, bool) {
+func (e *execution) nonIdempotentStep() (plan.Step, bool) {
 	for _, name := range e.members {
 		if p := e.plans[name]; !p.hasFailed() && len(p.Steps) > 0 {
 			step := p.Steps[0]
 			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.sync
+			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.isSync
 		}
 	}
 	return plan.Step{}, false
@@ -37,44 +37,44 @@ func (e *execution) unrepeatableStep() (plan.Step, bool) {
 
 // consultHistory sets previous or undoable. It reports whether the plans must be made again, because an older rollout
 // was still changing members.
-func (e *execution) consultHistory(ctx context.Context) (replan bool, err error) {
-	step, found := e.unrepeatableStep()
+func (e *execution) loadHistory(ctx context.Context) (replan bool, err error) {
+	step, found := e.nonIdempotentStep()
 	if !found {
 		return false, nil
 	}
-	if waited, err := e.stopOlderFirst(ctx, step.Ref.Key()); err != nil || waited && e.replan {
+	if waited, err := e.stopOlderRolloutsAndWait(ctx, step.Ref.Key()); err != nil || waited && e.replanEachWave {
 		return true, err
 	}
-	history, err := e.g.history(ctx, e.spec.Name, e.members, step.Ref.Key())
+	history, err := e.g.objectHistory(ctx, e.spec.Name, e.members, step.Ref.Key())
 	if err != nil {
 		return false, err
 	}
 	isUndo := step.Op.GetRolloutUndo() != nil
 	// A rejected attempt changed nothing, so the attempt before it still counts.
-	last := slices.IndexFunc(history, func(r *record) bool {
+	last := slices.IndexFunc(history, func(r *journalRecord) bool {
 		return r.state.Outcome != rollout.Rejected || r.row.Verb != e.verb
 	})
 	switch {
 	case last >= 0 && e.isRetryOf(history[last]):
-		e.previous = history[last]
-		if e.detail.Restricted = e.previous.detail.Restricted; e.detail.Restricted {
+		e.previousAttempt = history[last]
+		if e.detail.Restricted = e.previousAttempt.detail.Restricted; e.detail.Restricted {
 			e.members = slices.DeleteFunc(slices.Clone(e.members), func(name string) bool {
-				return e.previous.detail.Members[name] == nil
+				return e.previousAttempt.detail.Members[name] == nil
 			})
 		}
 	case isUndo:
-		e.undoable = undoableChanges(history, e.members, step.Ref.Key())
-		e.detail.Restricted = e.undoable != nil
+		e.undoableChanges = undoableChanges(history, e.members, step.Ref.Key())
+		e.detail.Restricted = e.undoableChanges != nil
 	}
 	return false, nil
 }
 
 // stopOlderFirst stops the older rollouts of an object and waits for them, before this rollout is recorded. It reports
 // whether any of them was still changing members after this rollout was requested.
-func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool, err error) {
+func (e *execution) stopOlderRolloutsAndWait(ctx context.Context, key string) (found bool, err error) {
 	for {
-		timeoutCtx, cancel := context.WithTimeout(ctx, journalTimeout)
-		active, err := e.stopOlderOnce(timeoutCtx, key)
+		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+		active, err := e.signalOlderRollouts(timeoutCtx, key)
 		cancel()
 		if err != nil || !active {
 			return found, err
@@ -86,7 +86,7 @@ func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool,
 	}
 }
 
-func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool, err error) {
+func (e *execution) signalOlderRollouts(ctx context.Context, key string) (active bool, err error) {
 	rows, err := e.g.Journal.ConcurrentRollouts(ctx, []string{key}, 0)
 	if err != nil {
 		return false, err
@@ -96,7 +96,7 @@ func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool,
 		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
 			continue
 		}
-		stillActive, err := e.stopOlder(ctx, row)
+		stillActive, err := e.stopOlderRollout(ctx, row)
 		if err != nil {
 			return false, err
 		}
@@ -108,14 +108,14 @@ func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool,
 // history returns the earlier rollouts of an object that include any of the members, newest first. They may be from
 // any group. A rejected rollout counts only within its own pipeline, whose rollback stage must then not undo an
 // earlier, successful deploy.
-func (g *Groups) history(ctx context.Context, group string, members []string,
-	key string) (history []*record, err error) {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+func (g *Groups) objectHistory(ctx context.Context, group string, members []string,
+	key string) (history []*journalRecord, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	// Also query the group by name, so that rollouts of other busy groups cannot push its rollouts past the limit.
 	var rows []store.Rollout
 	for _, name := range []string{group, ""} {
-		more, err := g.Journal.ObjectRollouts(ctx, name, key, maxHistory)
+		more, err := g.Journal.ObjectRollouts(ctx, name, key, maxHistoryRollouts)
 		if err != nil {
 			return nil, err
 		}
@@ -147,8 +147,8 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 
 // isRetryOf reports whether this rollout repeats an unfinished rollout. The plan differs for a member that has already
 // been rolled back, so only the unchanged members are compared, if there are any.
-func (e *execution) isRetryOf(previous *record) bool {
-	if previous.state.Outcome.Succeeded() || previous.row.Age > retryTTL || previous.row.Verb != e.verb {
+func (e *execution) isRetryOf(previous *journalRecord) bool {
+	if previous.state.Outcome.Succeeded() || previous.row.Age > retryDetectionPeriod || previous.row.Verb != e.verb {
 		return false
 	}
 	same := map[bool][]bool{}
@@ -167,7 +167,7 @@ func (e *execution) isRetryOf(previous *record) bool {
 
 // undoableChanges returns, for each member, the pod template changes of the incomplete rollouts since the member's last
 // successful rollout. It returns nil if there is no such rollout.
-func undoableChanges(history []*record, members []string, key string) (changes map[string][]trackedObject) {
+func undoableChanges(history []*journalRecord, members []string, key string) (changes map[string][]trackedObject) {
 	searching := map[string]bool{}
 	for _, name := range members {
 		searching[name] = true
@@ -189,7 +189,7 @@ func undoableChanges(history []*record, members []string, key string) (changes m
 			if changes == nil {
 				changes = map[string][]trackedObject{}
 			}
-			t, found := r.detail.Members[m.Name].find(key)
+			t, found := r.detail.Members[m.Name].findObject(key)
 			if found && m.Changed && t.Before != nil && (t.After == nil || t.After.Template != t.Before.Template) {
 				changes[m.Name] = append(changes[m.Name], t)
 			}

@@ -11,14 +11,14 @@ import (
 
 const (
 	// journalTimeout limits one round of queries.
-	journalTimeout = 10 * time.Second
+	journalQueryTimeout = 10 * time.Second
 	// interruptedTimeout is how long a running rollout may be without an owner before it counts as interrupted.
 	interruptedTimeout = 5 * time.Minute
 	// journalTTL is how long rollouts stay in the journal, and so how long an undo can take a stopped rollout into
 	// account.
 	journalTTL = 7 * 24 * time.Hour
 	// sweepInterval is how often the journal is cleaned up, and maxSweptRows how many old rows are deleted at a time.
-	sweepInterval, maxSweptRows = time.Minute, 100
+	cleanupInterval, maxCleanupRows = time.Minute, 100
 )
 
 // stateInterrupted is the journal's state for a rollout that lost its owner. Such a rollout can still be resumed.
@@ -53,10 +53,10 @@ type Encrypter interface {
 
 // RunCleanup marks rollouts without an owner as interrupted and deletes old rollouts, until ctx is done.
 func (g *Groups) RunCleanup(ctx context.Context) error {
-	ticker := time.NewTicker(sweepInterval)
+	ticker := time.NewTicker(cleanupInterval)
 	defer ticker.Stop()
 	for {
-		if err := g.sweep(ctx); err != nil && ctx.Err() == nil {
+		if err := g.cleanUpJournal(ctx); err != nil && ctx.Err() == nil {
 			g.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
 		}
 		select {
@@ -67,7 +67,7 @@ func (g *Groups) RunCleanup(ctx context.Context) error {
 	}
 }
 
-func (g *Groups) sweep(ctx context.Context) error {
+func (g *Groups) cleanUpJournal(ctx context.Context) error {
 	abandoned, err := g.Journal.AbandonedRollouts(ctx, interruptedTimeout)
 	if err != nil {
 		return err
@@ -84,8 +84,8 @@ func (g *Groups) sweep(ctx context.Context) error {
 				"wavesStarted", c.Waves, "user", c.User)
 		}
 	}
-	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxSweptRows); err != nil {
+	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows); err != nil {
 		return err
 	}
-	return g.Journal.PruneRollouts(ctx, journalTTL, maxSweptRows)
+	return g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows)
 }

@@ -105,7 +105,7 @@ func TestRetry_ContinuesInterruptedRestart(t *testing.T) {
 		w.kubectl("*", applyWeb("1"))
 		w.crashDuring(t, restart, "shop-01")
 		time.Sleep(interruptedTimeout + time.Second)
-		if err := w.groups().sweep(t.Context()); err != nil {
+		if err := w.groups().cleanUpJournal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for id, c := range w.journal {

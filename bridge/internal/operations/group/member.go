@@ -26,7 +26,7 @@ import (
 
 const (
 	// maxConcurrent limits the members that one command or rollout addresses at a time.
-	maxConcurrent = 64
+	maxConcurrentMembers = 64
 	// reconnectTimeout is how long agents may take to connect to a bridge that has just started.
 	reconnectTimeout = 20 * time.Second
 	// retryInterval is the delay before an operation on a member is retried.
@@ -56,16 +56,16 @@ func successResult(member string) memberResult {
 	return memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 }
 
-func (a *memberResult) ok() bool { return a.message(nil) == "" }
+func (a *memberResult) ok() bool { return a.errorMessage(nil) == "" }
 
 // message returns the failure as kubectl would print it, or "". op is the operation if it may have had an effect.
-func (a *memberResult) message(op *linkv1.Operation) string {
+func (a *memberResult) errorMessage(op *linkv1.Operation) string {
 	return kubectl.ErrorMessage(op, a.outcome, a.err)
 }
 
 // problem returns the failure for a rollout. For a Secret, the stored reason has no text from the cluster.
 func (a *memberResult) problem(op *linkv1.Operation, secret bool) rollout.Problem {
-	p := rollout.Problem{Detail: a.message(op)}
+	p := rollout.Problem{Detail: a.errorMessage(op)}
 	p.Reason = truncate.Text(p.Detail, maxReasonLength)
 	if failures := a.outcome.GetFailures(); secret && a.err == nil && len(failures) > 0 {
 		p.Reason = redact.FailureMessage(failures[0])
@@ -96,11 +96,12 @@ func (a *memberResult) isNotFound() bool {
 }
 
 // call runs an operation on a member. The output gets a dedicated buffer, so that other commands cannot truncate it.
-func (g *Groups) call(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
-	return g.callInto(ctx, member, op, mutation, &limitedBuffer{used: new(atomic.Int64), limit: limits.ObjectBytes})
+func (g *Groups) runOnMember(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
+	return g.runOnMemberWithBuffer(ctx, member, op, mutation, &limitedBuffer{sharedBytes: new(atomic.Int64),
+		maxBytes: limits.ObjectBytes})
 }
 
-func (g *Groups) callInto(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
 	output *limitedBuffer) memberResult {
 	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
 	return memberResult{member: member, outcome: outcome, err: err, output: output.buf.Bytes(),
@@ -108,7 +109,7 @@ func (g *Groups) callInto(ctx context.Context, member string, op *linkv1.Operati
 }
 
 // awaitAgent retries a read-only operation while the member's agent is disconnected, until the deadline.
-func awaitAgent(ctx context.Context, deadline time.Time, call func() memberResult) memberResult {
+func retryWhileDisconnected(ctx context.Context, deadline time.Time, call func() memberResult) memberResult {
 	for {
 		a := call()
 		if !a.isDisconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, retryInterval) != nil {
@@ -124,7 +125,7 @@ func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
 
 // get reads an object. If the object does not exist, it returns nil and a successful result. If afterVersion is set,
 // the agent waits up to watchTimeout for the object to have a different resourceVersion.
-func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object,
+func (g *Groups) getObject(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object,
 	memberResult) {
 	get := &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
 	if afterVersion != "" {
@@ -133,30 +134,30 @@ func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVers
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}
-	a := g.call(ctx, member, op, false)
+	a := g.runOnMember(ctx, member, op, false)
 	switch {
 	case a.isNotFound():
 		return nil, memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 	case !a.ok():
 		return nil, a
 	}
-	live, err := a.object()
+	live, err := a.decodeObject()
 	a.err = err
 	return live, a
 }
 
 // getWithRetry is like get, but retries until the deadline while the agent is disconnected.
-func (g *Groups) getWithRetry(ctx context.Context, deadline time.Time, member string,
+func (g *Groups) getObjectWithRetry(ctx context.Context, deadline time.Time, member string,
 	ref plan.Ref) (live plan.Object, a memberResult) {
-	a = awaitAgent(ctx, deadline, func() (a memberResult) {
-		live, a = g.get(ctx, member, ref, "")
+	a = retryWhileDisconnected(ctx, deadline, func() (a memberResult) {
+		live, a = g.getObject(ctx, member, ref, "")
 		return a
 	})
 	return live, a
 }
 
 // object decodes the output.
-func (a *memberResult) object() (plan.Object, error) {
+func (a *memberResult) decodeObject() (plan.Object, error) {
 	if a.truncated {
 		return nil, errOutputTooLong
 	}
@@ -182,7 +183,7 @@ func callerOf(ctx context.Context) *linkv1.Caller {
 // forEachMember calls fn for each member concurrently, and waits for all calls.
 func forEachMember(members []string, fn func(i int, member string)) {
 	var eg errgroup.Group
-	eg.SetLimit(maxConcurrent)
+	eg.SetLimit(maxConcurrentMembers)
 	for i, member := range members {
 		eg.Go(func() error {
 			fn(i, member)
@@ -195,15 +196,15 @@ func forEachMember(members []string, fn func(i int, member string)) {
 // limitedBuffer stores output as long as all buffers that share the used counter hold at most limit bytes. The
 // bytes.Buffer is not embedded, because its other write methods would bypass the limit.
 type limitedBuffer struct {
-	buf       bytes.Buffer
-	used      *atomic.Int64
-	limit     int64
-	truncated bool
+	buf         bytes.Buffer
+	sharedBytes *atomic.Int64
+	maxBytes    int64
+	truncated   bool
 }
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if !b.truncated && b.used.Add(int64(len(p))) > b.limit {
-		b.used.Add(-int64(len(p)))
+	if !b.truncated && b.sharedBytes.Add(int64(len(p))) > b.maxBytes {
+		b.sharedBytes.Add(-int64(len(p)))
 		b.truncated = true
 	}
 	if b.truncated {

@@ -23,7 +23,7 @@ func leastHealthy(results []memberResult) ([]byte, error) {
 	var member string
 	worstSeverity := 0
 	for _, a := range results {
-		o, err := a.object()
+		o, err := a.decodeObject()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", a.member, err)
 		}
@@ -37,7 +37,7 @@ func leastHealthy(results []memberResult) ([]byte, error) {
 		}
 		metadata.Map("annotations")[MemberAnnotation] = member
 	}
-	return encode(worst)
+	return encodeJSON(worst)
 }
 
 // mergeLists returns one item for each object that any member has.
@@ -100,7 +100,7 @@ func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) 
 		return nil, err
 	}
 	delete(o.Map("metadata", "annotations"), plan.LastAppliedAnnotation)
-	return encode(o)
+	return encodeJSON(o)
 }
 
 // joinLogs returns the logs of all members that have any, each under the member's name.
@@ -127,12 +127,12 @@ func commonRevisions(results []memberResult) ([]byte, error) {
 }
 
 func encodeList(items []json.RawMessage) ([]byte, error) {
-	return encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": items,
+	return encodeJSON(map[string]any{"apiVersion": "v1", "kind": "List", "items": items,
 		"metadata": map[string]any{"resourceVersion": ""}})
 }
 
 // encode prints a value as kubectl does.
-func encode(value any) ([]byte, error) {
+func encodeJSON(value any) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)

@@ -19,7 +19,8 @@ import (
 
 // checkOrder compares a recorded rollout with the concurrent rollouts. It returns why this rollout must stop, or the ID
 // of an older rollout that it must wait for.
-func (e *execution) checkOrder(ctx context.Context, state rollout.State) (superseded, blockedBy string, err error) {
+func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
+	err error) {
 	var members []string
 	for _, m := range state.Members {
 		if m.Wave > 0 {
@@ -41,12 +42,12 @@ func (e *execution) checkOrder(ctx context.Context, state rollout.State) (supers
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, e.id)) > 0
 		switch {
 		case !conflicts:
-		case e.sync && row.State != stateInterrupted:
+		case e.isSync && row.State != stateInterrupted:
 			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
 		case newer && row.Verb != syncVerb:
-			return supersededBy(row), "", nil
+			return supersededReason(row), "", nil
 		default:
-			active, err := e.stopOlder(ctx, row)
+			active, err := e.stopOlderRollout(ctx, row)
 			if err != nil {
 				return "", "", err
 			}
@@ -67,7 +68,7 @@ func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []
 	if err != nil {
 		return members, true
 	}
-	if !plan.Conflict(claims, other.detail.Claims) {
+	if !plan.ClaimsConflict(claims, other.detail.Claims) {
 		return nil, false
 	}
 	for _, m := range other.state.Members {
@@ -92,18 +93,18 @@ func (e *execution) recordOverlap(members []string) {
 }
 
 // stopOlder signals an older rollout to stop, and reports whether it may still change members.
-func (e *execution) stopOlder(ctx context.Context, row store.Rollout) (active bool, err error) {
+func (e *execution) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
 	if row.State != string(rollout.Running) && row.State != stateInterrupted {
 		return false, nil
 	}
 	if row.StopReason == "" {
 		// The owner's inactivity counts only if it is measured after the stop request, so the next call decides.
-		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededBy(e.row))
+		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededReason(e.row))
 	}
-	return row.State != stateInterrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil
+	return row.State != stateInterrupted && row.HeartbeatAge < rollout.HeartbeatTimeout, nil
 }
 
-func supersededBy(row store.Rollout) string {
+func supersededReason(row store.Rollout) string {
 	reason := fmt.Sprintf("superseded by the newer rollout %s (%s %s", row.ID, row.Verb, row.Target)
 	if row.User != "" {
 		reason += " by " + row.User

@@ -18,10 +18,10 @@ import (
 const maxOutputBytes = 8 << 20
 
 // outputs holds one member's responses to the steps of its plan. The caller receives them as the group's responses.
-type outputs struct {
-	member string
-	steps  []stepOutput
-	size   int
+type planOutputs struct {
+	member     string
+	steps      []stepOutput
+	totalBytes int
 }
 
 type stepOutput struct {
@@ -32,12 +32,12 @@ type stepOutput struct {
 	secret  bool
 }
 
-func (o *outputs) add(step plan.Step, a memberResult) {
+func (o *planOutputs) add(step plan.Step, a memberResult) {
 	s := stepOutput{outcome: a.outcome, output: a.output, secret: step.Secret}
-	if s.dropped = a.truncated || o.size+len(a.output) > maxOutputBytes; s.dropped {
+	if s.dropped = a.truncated || o.totalBytes+len(a.output) > maxOutputBytes; s.dropped {
 		s.output = nil
 	}
-	o.size += len(s.output)
+	o.totalBytes += len(s.output)
 	o.steps = append(o.steps, s)
 }
 
@@ -50,7 +50,7 @@ type storedOutput struct {
 }
 
 // encryptOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
-func (g *Groups) encryptOutputs(id string, o *outputs) ([]byte, error) {
+func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
 	if o == nil || len(o.steps) == 0 {
 		return nil, nil
 	}
@@ -74,7 +74,7 @@ func (g *Groups) encryptOutputs(id string, o *outputs) ([]byte, error) {
 }
 
 // storedOutputs returns the outputs in a row, or nil if no member has applied the change yet.
-func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
+func (g *Groups) decryptOutputs(row store.Rollout) (o *planOutputs, err error) {
 	if len(row.Output) == 0 {
 		return o, nil
 	}
@@ -82,7 +82,7 @@ func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
 	if err := g.decryptJSON(row.ID, row.Output, &first); err != nil {
 		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 	}
-	o = &outputs{member: first.Member}
+	o = &planOutputs{member: first.Member}
 	for _, stored := range append([]storedOutput{first}, first.More...) {
 		step := stepOutput{outcome: &linkv1.Outcome{}, output: stored.Output, dropped: stored.Dropped}
 		if err := proto.Unmarshal(stored.Outcome, step.outcome); err != nil {
@@ -95,7 +95,7 @@ func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
 
 // forCommand returns the outcome and output of one command of a plan, as kubectl would print them. o may be nil. If an
 // output is missing, the manifest is used instead of the live object.
-func (o *outputs) forCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
+func (o *planOutputs) forCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
 	outcome, op := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, p.Commands[command]
 	var printed [][]byte
 	for i, step := range p.Steps {

@@ -18,10 +18,10 @@ import (
 // although the new ReplicaSet is unhealthy or missing.
 type pipelineState struct {
 	// excluded has the reason for each member that failed or was skipped, and failures counts those that failed.
-	excluded map[string]string
-	failures int
+	excludedMembers   map[string]string
+	failedMemberCount int
 	// unconfirmed are the members that were changed and not seen healthy.
-	unconfirmed map[string]bool
+	notYetHealthy map[string]bool
 }
 
 // pipelineID returns the execution's ID from Orca's header, which has the form "execution:stage:task".
@@ -32,18 +32,18 @@ func pipelineID(execution string) string {
 
 // pipelineState returns the state of the caller's pipeline. It ignores the rollout with the ID except, and the earlier
 // runs of a restarted stage.
-func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
+func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
 	execution := call.CallerOf(ctx).Execution
 	if execution == "" {
 		return s, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	rows, err := g.Journal.PipelineRollouts(ctx, group, pipelineID(execution))
 	if err != nil {
 		return s, err
 	}
-	s.excluded, s.unconfirmed = map[string]string{}, map[string]bool{}
+	s.excludedMembers, s.notYetHealthy = map[string]string{}, map[string]bool{}
 	// A task of Orca has one rollout, unless its stage was restarted or the plugin sends single commands.
 	restarted := map[string]bool{execution: except != ""}
 	for _, row := range rows {
@@ -60,13 +60,13 @@ func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pip
 			leftBehind := m.Phase == rollout.Failed || m.Phase == rollout.Skipped
 			switch {
 			case leftBehind && r.state.Outcome == rollout.Partial && !slices.Contains(r.summary.Excluded, m.Name):
-				if _, alreadyExcluded := s.excluded[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
-					s.failures++
+				if _, alreadyExcluded := s.excludedMembers[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
+					s.failedMemberCount++
 				}
-				s.excluded[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
+				s.excludedMembers[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
 					row.Target, m.Reason)
 			case m.Changed && m.Phase != rollout.Healthy:
-				s.unconfirmed[m.Name] = true
+				s.notYetHealthy[m.Name] = true
 			}
 		}
 	}

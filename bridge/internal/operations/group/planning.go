@@ -14,13 +14,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var versionedName = regexp.MustCompile(`^(.+)-v\d{3,}$`)
+var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 
 // PlanningRead implements plugin.Groups. A read goes to the member being planned, with one exception: Clouddriver
 // chooses version numbers from the lists that it reads during a deploy, so those lists are merged from all members.
 func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
-	r, members, err := g.resolve(group)
+	r, members, err := g.resolveGroup(group)
 	if err == nil && r == nil {
 		err = fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
@@ -31,7 +31,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	deploys := verb == deployVerb || verb == runJobVerb
 	// Clouddriver caches the definitions of custom resources for the whole group, whichever operation reads them.
 	if op.GetList() != nil && deploys || len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition" {
-		return g.readWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.SharedRead, nil
+		return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.SharedRead, nil
 	}
 	if member == "" {
 		return nil, call.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
@@ -39,9 +39,11 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if account, found := g.Accounts.Find(ctx, member); !found || !isMember(r, &account) {
 		return nil, call.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
-	a := awaitAgent(ctx, g.agentDeadline(r), func() memberResult { return g.callWithSharedBuffer(ctx, member, op) })
+	a := retryWhileDisconnected(ctx, g.agentDeadline(r), func() memberResult {
+		return g.readWithSharedBuffer(ctx, member, op)
+	})
 	if deploys && a.failedWith("NotFound") {
-		a = g.latestVersion(ctx, op, a)
+		a = g.getLatestVersion(ctx, op, a)
 	}
 	if a.err == nil && a.truncated {
 		a.err = errOutputTooLong
@@ -53,8 +55,9 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 }
 
 // callWithSharedBuffer runs a read on one member with the larger output limit that all group reads share.
-func (g *Groups) callWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
-	a := g.callInto(ctx, member, op, false, &limitedBuffer{used: &g.bufferedBytes, limit: limits.GroupOutputBytes})
+func (g *Groups) readWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	a := g.runOnMemberWithBuffer(ctx, member, op, false, &limitedBuffer{sharedBytes: &g.bufferedBytes,
+		maxBytes: limits.GroupOutputBytes})
 	g.bufferedBytes.Add(-int64(len(a.output)))
 	return a
 }
@@ -62,13 +65,13 @@ func (g *Groups) callWithSharedBuffer(ctx context.Context, member string, op *li
 // latestVersion handles the read of a version that a member does not have, by returning the member's own latest
 // version. To keep the capacity of a versioned workload, Clouddriver reads the latest version of the whole group, but
 // each member must keep its own capacity.
-func (g *Groups) latestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
+func (g *Groups) getLatestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
 	get := op.GetGet()
-	match := versionedName.FindStringSubmatch(get.GetName())
+	match := versionedNamePattern.FindStringSubmatch(get.GetName())
 	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
 		return notFound
 	}
-	a := g.callWithSharedBuffer(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
+	a := g.readWithSharedBuffer(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
 		Operation: &linkv1.Operation_List{
 			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
 		}})

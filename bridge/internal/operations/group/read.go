@@ -15,13 +15,13 @@ import (
 )
 
 // read runs a read on all members and merges their responses.
-func (g *Groups) read(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+func (g *Groups) readMerged(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
-	return g.readWithRetry(ctx, time.Time{}, r, members, op, output)
+	return g.readMergedWithRetry(ctx, time.Time{}, r, members, op, output)
 }
 
 // readWithRetry is like read, but retries disconnected agents until the deadline.
-func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	var merge func([]memberResult) ([]byte, error)
 	switch op.GetOperation().(type) {
@@ -32,20 +32,20 @@ func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *group
 	case *linkv1.Operation_Logs:
 		merge = joinLogs
 	case *linkv1.Operation_RolloutHistory:
-		merge, members = commonRevisions, g.membersWithHistory(ctx, r, members, op.GetRolloutHistory())
+		merge, members = commonRevisions, g.membersForRevisionHistory(ctx, r, members, op.GetRolloutHistory())
 	default:
 		return failedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
 	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
-	pipeline, journalErr := g.pipelineState(ctx, r.Name, "")
+	pipeline, journalErr := g.loadPipelineState(ctx, r.Name, "")
 	if op.GetRolloutHistory() == nil {
-		members = withoutExcluded(members, pipeline.excluded)
+		members = withoutExcluded(members, pipeline.excludedMembers)
 	}
 	results := make([]memberResult, len(members))
 	forEachMember(members, func(i int, member string) {
-		results[i] = awaitAgent(ctx, deadline, func() memberResult {
-			return g.callInto(ctx, member, op, false, &limitedBuffer{used: &g.bufferedBytes,
-				limit: limits.GroupOutputBytes})
+		results[i] = retryWhileDisconnected(ctx, deadline, func() memberResult {
+			return g.runOnMemberWithBuffer(ctx, member, op, false, &limitedBuffer{sharedBytes: &g.bufferedBytes,
+				maxBytes: limits.GroupOutputBytes})
 		})
 	})
 	var found, missing []memberResult
@@ -59,15 +59,15 @@ func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *group
 			found = append(found, a)
 		case a.isNotFound():
 			missing = append(missing, a)
-		case a.isDisconnected() && r.SkipAbsent && journalErr == nil && !pipeline.unconfirmed[a.member]:
+		case a.isDisconnected() && r.SkipAbsent && journalErr == nil && !pipeline.notYetHealthy[a.member]:
 		default:
-			problems = append(problems, a.member+": "+a.message(nil))
+			problems = append(problems, a.member+": "+a.errorMessage(nil))
 		}
 	}
 	switch {
 	case len(problems) > 0:
 		return failedOutcome(fmt.Sprintf("group %s: %d of %d clusters did not respond%s", r.Name, len(problems), len(members),
-			rollout.List(problems)))
+			rollout.FormatList(problems)))
 	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
 		return missing[0].outcome
 	case len(found) == 0:
@@ -83,10 +83,10 @@ func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *group
 
 // membersWithHistory returns the members whose revisions an undo chooses from. After a stopped rollout, those are the
 // members that it changed.
-func (g *Groups) membersWithHistory(ctx context.Context, r *groupspec.Spec, members []string,
+func (g *Groups) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
 	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
-	history, err := g.history(ctx, r.Name, members, key)
+	history, err := g.objectHistory(ctx, r.Name, members, key)
 	changes := undoableChanges(history, members, key)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {

@@ -16,7 +16,7 @@ import (
 
 // summary is the column "plan". It is not encrypted. Waves, Processes, Warnings and Error are the format of release
 // 0.2.0, whose bridges can still read them.
-type summary struct {
+type rolloutSummary struct {
 	Waves     [][]string          `json:"waves"`
 	Processes map[string][]string `json:"processes,omitempty"`
 	Warnings  []string            `json:"warnings,omitempty"`
@@ -28,7 +28,7 @@ type summary struct {
 }
 
 // detail is the column "detail". It is encrypted, because the hashes of Secrets can be guessed.
-type detail struct {
+type rolloutDetail struct {
 	// Claims are the plans' claims. Deleted are the keys of the objects that the rollout deletes.
 	Claims  map[string]string        `json:"claims,omitempty"`
 	Deleted map[string]bool          `json:"deleted,omitempty"`
@@ -79,7 +79,7 @@ func (m *memberDetail) clone() *memberDetail {
 }
 
 // find returns the object with a key, whether or not the step named its namespace.
-func (m *memberDetail) find(key string) (trackedObject, bool) {
+func (m *memberDetail) findObject(key string) (trackedObject, bool) {
 	if m == nil {
 		return trackedObject{}, false
 	}
@@ -92,11 +92,11 @@ func (m *memberDetail) find(key string) (trackedObject, bool) {
 }
 
 // record is a rollout as it is stored in the journal.
-type record struct {
+type journalRecord struct {
 	row     store.Rollout
-	summary summary
+	summary rolloutSummary
 	state   rollout.State
-	detail  detail
+	detail  rolloutDetail
 }
 
 func rolloutEncryptionContext(id string) string { return "group-change/" + id }
@@ -118,8 +118,8 @@ func (g *Groups) decryptJSON(id string, ciphertext []byte, value any) error {
 }
 
 // findRecord returns the rollout with the given ID, or nil if there is none.
-func (g *Groups) findRecord(ctx context.Context, id string) (*record, error) {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+func (g *Groups) findRecord(ctx context.Context, id string) (*journalRecord, error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	rows, err := g.Journal.FindRollout(ctx, id)
 	if err != nil || len(rows) == 0 {
@@ -129,13 +129,13 @@ func (g *Groups) findRecord(ctx context.Context, id string) (*record, error) {
 }
 
 // decodeRecord decodes a row of the journal.
-func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*record, error) {
-	r := &record{row: row}
+func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*journalRecord, error) {
+	r := &journalRecord{row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.summary)
 	switch {
 	case err != nil:
 	case r.summary.Rollout == nil:
-		err = g.upgradeRecord(ctx, r)
+		err = g.convertLegacyRecord(ctx, r)
 	case len(row.Detail) > 0:
 		err = g.decryptJSON(row.ID, row.Detail, &r.detail)
 		fallthrough
@@ -149,12 +149,12 @@ func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*record, 
 }
 
 // isUnfinished reports whether the rollout can still be resumed.
-func (r *record) isUnfinished() bool {
+func (r *journalRecord) isUnfinished() bool {
 	return r.row.State == string(rollout.Running) || r.row.State == stateInterrupted
 }
 
 // upgradeRecord derives the state of a rollout that release 0.2.0 stored as waves and parts.
-func (g *Groups) upgradeRecord(ctx context.Context, r *record) error {
+func (g *Groups) convertLegacyRecord(ctx context.Context, r *journalRecord) error {
 	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {
 		return err
@@ -193,8 +193,8 @@ func (g *Groups) upgradeRecord(ctx context.Context, r *record) error {
 }
 
 // summarize returns the stored form of a state.
-func summarize(group string, state rollout.State, excluded []string) summary {
-	s := summary{Rollout: &state, Excluded: excluded}
+func newRolloutSummary(group string, state rollout.State, excluded []string) rolloutSummary {
+	s := rolloutSummary{Rollout: &state, Excluded: excluded}
 	for wave := range state.Waves() {
 		s.Waves = append(s.Waves, state.Names(wave+1))
 	}

@@ -44,31 +44,31 @@ type Registry struct {
 	store SpecStore
 	// configured returns the groups in the current configuration. parse parses a definition in the configuration's
 	// format.
-	configured func() []groupspec.Spec
-	parse      func(definition string) (groupspec.Spec, error)
-	onChange   func()
-	log        *slog.Logger
+	configuredSpecs func() []groupspec.Spec
+	parseDefinition func(definition string) (groupspec.Spec, error)
+	onChange        func()
+	log             *slog.Logger
 
 	refreshMu sync.Mutex // keeps an older result from replacing a newer one
 
-	mu    sync.Mutex
-	rows  []store.Group
-	specs []groupspec.Spec
+	mu           sync.Mutex
+	dynamicRows  []store.Group
+	dynamicSpecs []groupspec.Spec
 }
 
 // NewRegistry returns a Registry. onChange is called when the dynamic groups change.
 func NewRegistry(s SpecStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
 	onChange func(), log *slog.Logger) *Registry {
-	return &Registry{store: s, configured: configured, parse: parse, onChange: onChange, log: log}
+	return &Registry{store: s, configuredSpecs: configured, parseDefinition: parse, onChange: onChange, log: log}
 }
 
 // All returns the specs of all groups that are in effect.
 func (r *Registry) All() []groupspec.Spec {
-	configured := r.configured()
+	configured := r.configuredSpecs()
 	all := slices.Clone(configured)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, spec := range r.specs {
+	for _, spec := range r.dynamicSpecs {
 		if !containsName(configured, spec.Name) {
 			all = append(all, spec)
 		}
@@ -100,14 +100,14 @@ func (r *Registry) Refresh(ctx context.Context) error {
 		return err
 	}
 	r.mu.Lock()
-	same := slices.Equal(rows, r.rows)
+	same := slices.Equal(rows, r.dynamicRows)
 	r.mu.Unlock()
 	if same {
 		return nil
 	}
 	var specs []groupspec.Spec
 	for _, row := range rows {
-		spec, err := r.parse(row.Definition)
+		spec, err := r.parseDefinition(row.Definition)
 		if err != nil { // A newer bridge may have stored keys that this version does not support.
 			r.log.Warn("skipping a group whose definition this bridge cannot parse", "group", row.Name,
 				"error", err.Error())
@@ -116,7 +116,7 @@ func (r *Registry) Refresh(ctx context.Context) error {
 		specs = append(specs, spec)
 	}
 	r.mu.Lock()
-	r.rows, r.specs = rows, specs
+	r.dynamicRows, r.dynamicSpecs = rows, specs
 	r.mu.Unlock()
 	r.onChange()
 	return nil
@@ -125,29 +125,29 @@ func (r *Registry) Refresh(ctx context.Context) error {
 // FindDynamic returns the row of a dynamic group. It returns false if there is no such group or the configuration
 // defines the name.
 func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
-	if containsName(r.configured(), name) {
+	if containsName(r.configuredSpecs(), name) {
 		return row, false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.rows, func(g store.Group) bool { return g.Name == name })
+	i := slices.IndexFunc(r.dynamicRows, func(g store.Group) bool { return g.Name == name })
 	if i < 0 {
 		return row, false
 	}
-	return r.rows[i], true
+	return r.dynamicRows[i], true
 }
 
 // Set creates or updates a group. The change takes effect on this bridge immediately. authorize must accept both the
 // new definition and the one that it replaces.
 func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
-	spec, err := r.parse(definition)
+	spec, err := r.parseDefinition(definition)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if err := authorize(spec); err != nil {
 		return err
 	}
-	if containsName(r.configured(), spec.Name) {
+	if containsName(r.configuredSpecs(), spec.Name) {
 		return fmt.Errorf("group %q: %w", spec.Name, ErrDefinedInConfig)
 	}
 	if err := r.Refresh(ctx); err != nil {
@@ -168,7 +168,7 @@ func (r *Registry) Set(ctx context.Context, definition, actor string, authorize 
 // create stores a new group, unless another group or an account already has its name.
 func (r *Registry) create(ctx context.Context, row store.Group) error {
 	r.mu.Lock()
-	others := slices.DeleteFunc(slices.Clone(r.rows), func(g store.Group) bool { return g.Name == row.Name })
+	others := slices.DeleteFunc(slices.Clone(r.dynamicRows), func(g store.Group) bool { return g.Name == row.Name })
 	r.mu.Unlock()
 	for _, other := range others {
 		if strings.EqualFold(other.Name, row.Name) {
@@ -190,7 +190,7 @@ func (r *Registry) create(ctx context.Context, row store.Group) error {
 }
 
 func (r *Registry) update(ctx context.Context, current, next store.Group, authorize Authorizer) error {
-	if err := authorize(r.storedSpec(current)); err != nil {
+	if err := authorize(r.specForAuthorization(current)); err != nil {
 		return err
 	}
 	return r.store.UpdateGroup(ctx, next, current.Definition)
@@ -198,8 +198,8 @@ func (r *Registry) update(ctx context.Context, current, next store.Group, author
 
 // storedSpec returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
 // account.
-func (r *Registry) storedSpec(row store.Group) groupspec.Spec {
-	spec, err := r.parse(row.Definition)
+func (r *Registry) specForAuthorization(row store.Group) groupspec.Spec {
+	spec, err := r.parseDefinition(row.Definition)
 	if err != nil {
 		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
 	}
@@ -208,7 +208,7 @@ func (r *Registry) storedSpec(row store.Group) groupspec.Spec {
 
 // Delete deletes a dynamic group, but not its member accounts. authorize must accept the group's definition.
 func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
-	if containsName(r.configured(), name) {
+	if containsName(r.configuredSpecs(), name) {
 		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)
 	}
 	if err := r.Refresh(ctx); err != nil {
@@ -218,7 +218,7 @@ func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer
 	if !found {
 		return fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
 	}
-	if err := authorize(r.storedSpec(current)); err != nil {
+	if err := authorize(r.specForAuthorization(current)); err != nil {
 		return err
 	}
 	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {

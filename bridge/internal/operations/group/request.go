@@ -13,30 +13,30 @@ import (
 // This file has what all sources of a rollout share: the request and the lookup of its group.
 
 // request is a rollout as its source describes it.
-type request struct {
+type rolloutRequest struct {
 	id           string
 	spec         *groupspec.Spec
 	verb, target string
-	task         string
+	taskID       string
 	requestedAt  time.Time
 	// command identifies a single command, so that only the same command can resume the rollout.
-	command []byte
+	commandID []byte
 
 	// members are the candidates, in order. Each one has an entry in plans.
 	members []string
 	plans   map[string]memberPlan
 	// replan and plannedWave are as in rollout.Config.
-	replan      bool
-	plannedWave int
+	replanEachWave bool
+	plannedWave    int
 	// earlierStages is the state of the pipeline's earlier stages.
 	earlierStages pipelineState
 
 	// resumable reports that a caller whose connection breaks will resume the rollout.
 	resumable bool
 	// skipLastCheck leaves the health of the last wave to the caller.
-	skipLastCheck bool
+	skipLastWaveHealthCheck bool
 	// sync reports that the plans come from the desired state. Such a rollout yields to any other.
-	sync bool
+	isSync bool
 
 	// onRecorded is called once the rollout is in the journal, and onProgress is called with progress lines for the
 	// caller. Both may be nil.
@@ -56,7 +56,7 @@ func (p memberPlan) hasFailed() bool { return p.Plan == nil }
 
 // resolve returns the spec and the members of the named group. The spec is nil if there is no such group or the group
 // is hidden from Clouddriver.
-func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err error) {
+func (g *Groups) resolveGroup(name string) (r *groupspec.Spec, members []string, err error) {
 	if r = g.findSpec(name); r == nil {
 		return nil, nil, nil
 	}
@@ -78,8 +78,8 @@ type notStartedError struct{ error }
 func (*notStartedError) NotStarted() bool { return true }
 
 // setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
-func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
-	r.members = withoutExcluded(members, r.earlierStages.excluded)
+func (r *rolloutRequest) setSharedPlan(p *plan.Plan, members []string, existing *journalRecord) {
+	r.members = withoutExcluded(members, r.earlierStages.excludedMembers)
 	for _, name := range r.members {
 		r.plans[name] = memberPlan{Plan: p}
 	}

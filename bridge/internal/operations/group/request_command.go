@@ -27,7 +27,7 @@ import (
 // Run implements call.Runner.
 func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
-	r, members, err := g.resolve(account)
+	r, members, err := g.resolveGroup(account)
 	switch {
 	case err != nil:
 		return nil, err
@@ -36,23 +36,23 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	case mutation:
 		return g.runCommand(ctx, r, members, op, output)
 	}
-	return g.read(ctx, r, members, op, output), nil
+	return g.readMerged(ctx, r, members, op, output), nil
 }
 
 // runCommand rolls out a single command, or resumes one whose connection broke.
 func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	resumption := call.ResumptionOf(ctx)
-	req := request{
-		id: rand.Text(), spec: r, requestedAt: time.Now(), command: commandHash(op), plans: map[string]memberPlan{},
+	req := rolloutRequest{
+		id: rand.Text(), spec: r, requestedAt: time.Now(), commandID: commandHash(op), plans: map[string]memberPlan{},
 		// Orca checks the health of the last wave itself, for longer than Clouddriver waits for a command.
-		resumable: resumption.Resumable != nil, skipLastCheck: resumption.Resumable != nil,
+		resumable: resumption.Resumable != nil, skipLastWaveHealthCheck: resumption.Resumable != nil,
 	}
 	_, req.verb, req.target = operations.Describe(ctx, op)
-	var existing *record
+	var existing *journalRecord
 	var err error
 	if resumption.Resume != "" {
-		if existing, err = g.findCommand(ctx, req, resumption.Resume); err != nil {
+		if existing, err = g.findRolloutToResume(ctx, req, resumption.Resume); err != nil {
 			return failedOutcome(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
 		}
 		req.id = resumption.Resume
@@ -65,19 +65,19 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		return failedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
 	if op.GetRolloutUndo() == nil && (existing == nil || existing.isUnfinished()) {
-		switch req.earlierStages, err = g.pipelineState(ctx, r.Name, req.id); {
+		switch req.earlierStages, err = g.loadPipelineState(ctx, r.Name, req.id); {
 		case err != nil && existing == nil:
 			return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
 		case err != nil:
 			return nil, fmt.Errorf("group %s: the command was interrupted: %w", r.Name, err)
 		}
 	}
-	req.setPlan(p, members, existing)
+	req.setSharedPlan(p, members, existing)
 	e := g.newExecution(ctx, req)
 	res, err := e.run(ctx, existing)
 	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
 	switch {
-	case err != nil && existing == nil && !e.recorded:
+	case err != nil && existing == nil && !e.inJournal:
 		return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
@@ -97,7 +97,7 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 }
 
 // findCommand returns the rollout that a command resumes. The database may have restarted with the bridge.
-func (g *Groups) findCommand(ctx context.Context, req request, id string) (*record, error) {
+func (g *Groups) findRolloutToResume(ctx context.Context, req rolloutRequest, id string) (*journalRecord, error) {
 	for {
 		r, err := g.findRecord(ctx, id)
 		switch {
@@ -107,7 +107,7 @@ func (g *Groups) findCommand(ctx context.Context, req request, id string) (*reco
 			return nil, err
 		case r != nil && r.row.Group == req.spec.Name:
 			stored, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), r.row.Command)
-			if err == nil && bytes.Equal(stored, req.command) {
+			if err == nil && bytes.Equal(stored, req.commandID) {
 				return r, nil
 			}
 		}

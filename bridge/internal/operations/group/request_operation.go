@@ -28,12 +28,12 @@ const (
 	undoVerb    = "undo rollout"
 )
 
-var wordPattern = regexp.MustCompile(`[A-Z][a-z]*`)
+var camelCaseWordPattern = regexp.MustCompile(`[A-Z][a-z]*`)
 
 // verbOf returns the verb for the name of an operation class: "undo rollout" for
 // KubernetesUndoRolloutManifestOperation.
 func verbOf(operation string) string {
-	words := slices.DeleteFunc(wordPattern.FindAllString(operation, -1), func(word string) bool {
+	words := slices.DeleteFunc(camelCaseWordPattern.FindAllString(operation, -1), func(word string) bool {
 		return word == "Kubernetes" || word == "Manifest" || word == "Operation"
 	})
 	return strings.ToLower(strings.Join(words, " "))
@@ -47,8 +47,8 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		send(resultFrame(&clouddriverv1.RolloutResponse_Result{Error: message}))
 		return nil
 	}
-	req := request{
-		id: m.GetId(), verb: verbOf(m.GetOperation()), task: m.GetTask(), command: []byte(m.GetId()),
+	req := rolloutRequest{
+		id: m.GetId(), verb: verbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
 		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
 		plannedWave: int(m.GetPlannedWave()), plans: map[string]memberPlan{}, resumable: true,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
@@ -58,7 +58,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		// The groups are read before the accounts. Until then, a stored group would look deleted.
 		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}
-	spec, members, err := g.resolve(m.GetAccount())
+	spec, members, err := g.resolveGroup(m.GetAccount())
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		return fail("the operation was interrupted: %s", errNotInJournal)
 	}
 	if req.verb != undoVerb { // A rollback stage must reach the members that failed.
-		if req.earlierStages, err = g.pipelineState(ctx, spec.Name, req.id); err != nil {
+		if req.earlierStages, err = g.loadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		_, planned := req.plans[name]
 		return planned
 	})
-	res := result{replan: &rollout.Replan{Wave: 1, Members: unplanned}}
+	res := executionResult{replan: &rollout.Replan{Wave: 1, Members: unplanned}}
 	if existing != nil || len(unplanned) == 0 {
 		if res, err = g.newExecution(ctx, req).run(ctx, existing); err != nil {
 			return err
@@ -94,8 +94,8 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 }
 
 // setPlans parses the plugin's plans.
-func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest, members []string,
-	existing *record) error {
+func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest, members []string,
+	existing *journalRecord) error {
 	commands := make([]*linkv1.Operation, len(m.GetCommands()))
 	for i, command := range m.GetCommands() {
 		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())
@@ -109,7 +109,7 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		}
 		commands[i] = op
 	}
-	r.members = withoutExcluded(members, r.earlierStages.excluded)
+	r.members = withoutExcluded(members, r.earlierStages.excludedMembers)
 	parsed := map[string]*plan.Plan{}
 	for _, p := range m.GetPlans() {
 		if p.GetError() != "" {
@@ -131,9 +131,9 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 			}
 		}
 		if p.GetMember() == "" {
-			r.setPlan(parsed[key], members, existing)
+			r.setSharedPlan(parsed[key], members, existing)
 		} else {
-			r.plans[p.GetMember()], r.replan = memberPlan{Plan: parsed[key]}, true
+			r.plans[p.GetMember()], r.replanEachWave = memberPlan{Plan: parsed[key]}, true
 		}
 	}
 	r.setTarget(ctx)
@@ -152,7 +152,7 @@ func selectCommands(commands []*linkv1.Operation, indexes []uint32) (picked []*l
 }
 
 // setTarget sets the target from the first plan that has steps. The target stays empty if there is no such plan.
-func (r *request) setTarget(ctx context.Context) {
+func (r *rolloutRequest) setTarget(ctx context.Context) {
 	i := slices.IndexFunc(r.members, func(name string) bool {
 		return !r.plans[name].hasFailed() && len(r.plans[name].Steps) > 0
 	})
@@ -163,7 +163,7 @@ func (r *request) setTarget(ctx context.Context) {
 
 // skipMissingDisableTargets gives an empty plan to each member that lacks the object of a Disable stage, if another
 // member has it. Orca disables every old ReplicaSet that any member has; a member's own pipeline has no such stage.
-func (r *request) skipMissingDisableTargets() {
+func (r *rolloutRequest) skipMissingDisableTargets() {
 	if r.verb != disableVerb || r.target == "" {
 		return
 	}

@@ -229,7 +229,7 @@ func (w *fixture) planningRead(t *testing.T, operation, member, args string) (st
 	planning := &clouddriverv1.Planning{Operation: newStage(operation).operation, Member: member}
 	op := inNamespace("-o json " + args).op()
 	outcome, scope, err := w.groups().PlanningRead(t.Context(), "shops", planning, op, &out)
-	return out.String(), scope, (&memberResult{outcome: outcome, err: err}).message(nil)
+	return out.String(), scope, (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
 }
 
 func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
@@ -238,7 +238,7 @@ func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
 		w.kubectl("*", version("same", "v000"), version("1", "v001"))
 		w.kubectl("shop-02", version("different", "v001"), version("2", "v002"))
 		output, scope, problem := w.planningRead(t, "Deploy", "shop-00", "get configMap")
-		items, err := plan.Documents([]byte(output))
+		items, err := plan.DecodeManifests([]byte(output))
 		if scope != call.SharedRead || problem != "" || err != nil || len(items) != 3 {
 			t.Fatalf("got scope %d, %q, %v and %s", scope, problem, err, output)
 		}

@@ -231,7 +231,7 @@ func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
 			return applyCommand("---\n" + configMap("a", value) + "\n---\n" + applyWeb(image).stdin).op()
 		}
 		output, problem := w.run(t, documents("1", "1"), true)
-		objects, err := plan.Documents([]byte(output))
+		objects, err := plan.DecodeManifests([]byte(output))
 		must.NoError(t, err)
 		if problem != "" || len(objects) != 2 || objects[1].Ref().Key() != webKey || len(w.desired) != 2 {
 			t.Errorf("got %q and %s, want a list of both objects, and both in the desired state", problem, output)

@@ -15,20 +15,20 @@ import (
 
 // save writes a state to the journal and returns the signals for the machine.
 func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	if err := e.updateDesiredState(ctx, a.State); err != nil {
 		return signals, err
 	}
-	if err := e.write(ctx, a); err != nil || a.State.Outcome != rollout.Running {
+	if err := e.writeJournal(ctx, a); err != nil || a.State.Outcome != rollout.Running {
 		return signals, err
 	}
 	var superseded string
-	if !e.ordered && !a.State.Stopping {
-		if superseded, signals.BlockedBy, err = e.checkOrder(ctx, a.State); err != nil {
+	if !e.unblocked && !a.State.Stopping {
+		if superseded, signals.BlockedBy, err = e.checkConcurrentRollouts(ctx, a.State); err != nil {
 			return signals, err
 		}
-		e.ordered = superseded == "" && signals.BlockedBy == ""
+		e.unblocked = superseded == "" && signals.BlockedBy == ""
 	}
 	stored, err := e.g.Journal.RolloutSignals(ctx, e.id)
 	signals.Polled, signals.PollAge = stored.Polled, stored.PollAge
@@ -41,16 +41,16 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 }
 
 // write stores the state, or only a heartbeat if the state has not changed.
-func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
+func (e *execution) writeJournal(ctx context.Context, a rollout.Save) (err error) {
 	var owned bool
 	switch {
-	case !e.recorded:
-		if err := e.begin(ctx, a.State); err != nil {
+	case !e.inJournal:
+		if err := e.createJournalRow(ctx, a.State); err != nil {
 			return err
 		}
 		fallthrough // The row may be from an earlier call for the same rollout, so ownership is still to be checked.
 	case a.Changed:
-		owned, err = e.update(ctx, a.State)
+		owned, err = e.updateJournalRow(ctx, a.State)
 	default:
 		owned, err = e.g.Journal.HeartbeatRollout(ctx, e.id, e.row.Owner)
 	}
@@ -61,26 +61,26 @@ func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
 	return err
 }
 
-func (e *execution) begin(ctx context.Context, state rollout.State) (err error) {
-	if err := e.encode(state); err != nil {
+func (e *execution) createJournalRow(ctx context.Context, state rollout.State) (err error) {
+	if err := e.encodeJournalRow(state); err != nil {
 		return err
 	}
-	if e.row.Command, err = e.g.Encrypter.Encrypt(rolloutEncryptionContext(e.id), e.command); err != nil {
+	if e.row.Command, err = e.g.Encrypter.Encrypt(rolloutEncryptionContext(e.id), e.commandID); err != nil {
 		return err
 	}
 	e.row.Age = time.Since(e.requestedAt)
 	if err := e.g.Journal.CreateRollout(ctx, e.row, slices.Sorted(maps.Keys(e.claims()))...); err != nil {
 		return err
 	}
-	e.recorded = true
+	e.inJournal = true
 	if e.onRecorded != nil {
 		e.onRecorded()
 	}
 	return nil
 }
 
-func (e *execution) update(ctx context.Context, state rollout.State) (owned bool, err error) {
-	if err := e.encode(state); err != nil {
+func (e *execution) updateJournalRow(ctx context.Context, state rollout.State) (owned bool, err error) {
+	if err := e.encodeJournalRow(state); err != nil {
 		return false, err
 	}
 	e.mu.Lock()
@@ -103,8 +103,8 @@ func (e *execution) update(ctx context.Context, state rollout.State) (owned bool
 }
 
 // encode puts a state and the current detail into the row.
-func (e *execution) encode(state rollout.State) error {
-	content, err := json.Marshal(summarize(e.spec.Name, state, e.excluded))
+func (e *execution) encodeJournalRow(state rollout.State) error {
+	content, err := json.Marshal(newRolloutSummary(e.spec.Name, state, e.excludedMembers))
 	if err != nil {
 		return err
 	}
@@ -114,9 +114,9 @@ func (e *execution) encode(state rollout.State) error {
 			continue
 		}
 		// No action runs on the member before this write has succeeded.
-		if detail := e.member(m.Name); detail.StartedAt.IsZero() {
+		if detail := e.memberDetail(m.Name); detail.StartedAt.IsZero() {
 			detail.Processes, detail.StartedAt = e.g.AgentProcesses(m.Name), time.Now()
-			e.setMember(m.Name, detail)
+			e.setMemberDetail(m.Name, detail)
 		}
 	}
 	e.mu.Lock()

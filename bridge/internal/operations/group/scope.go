@@ -47,8 +47,8 @@ func commonScope(members []call.Account) (common scope, problem string) {
 			kinds = memberScope.kinds
 		}
 		next := scope{
-			namespaces: filter(namespaces, common.allowsNamespace, memberScope.allowsNamespace),
-			kinds:      filter(kinds, common.allowsKind, memberScope.allowsKind),
+			namespaces: filterAllowed(namespaces, common.allowsNamespace, memberScope.allowsNamespace),
+			kinds:      filterAllowed(kinds, common.allowsKind, memberScope.allowsKind),
 		}
 		switch {
 		case len(namespaces) == 0:
@@ -76,7 +76,7 @@ func sameScope(a, b *linkv1.Account) bool {
 }
 
 // filter returns the values that both functions allow.
-func filter(values []string, first, second func(string) bool) []string {
+func filterAllowed(values []string, first, second func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !first(v) || !second(v) })
 }
 

@@ -45,7 +45,7 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				t.Fatalf("the journal has %d changes, want 1", len(w.journal))
 			}
 			for id, change := range w.journal {
-				outputs, err := w.groups().storedOutputs(change.Rollout)
+				outputs, err := w.groups().decryptOutputs(change.Rollout)
 				must.NoError(t, err)
 				stored := change.Plan + string(change.Detail)
 				if !c.failDryRun {

@@ -17,22 +17,22 @@ import (
 
 // This file selects the members of a new rollout, or loads an existing rollout from the journal.
 
-func (g *Groups) newExecution(ctx context.Context, r request) *execution {
+func (g *Groups) newExecution(ctx context.Context, r rolloutRequest) *execution {
 	caller := call.CallerOf(ctx)
 	return &execution{
-		request: r, g: g, agentDeadline: g.agentDeadline(r.spec), failedObjects: map[string]string{},
+		rolloutRequest: r, g: g, agentDeadline: g.agentDeadline(r.spec), failedObjects: map[string]string{},
 		row: store.Rollout{
 			ID: r.id, Owner: rand.Text(), Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.User,
-			Execution: caller.Execution, Pipeline: pipelineID(caller.Execution), Task: r.task, Bridge: g.Bridge,
+			Execution: caller.Execution, Pipeline: pipelineID(caller.Execution), Task: r.taskID, Bridge: g.Bridge,
 		},
-		detail: detail{
+		detail: rolloutDetail{
 			Claims: map[string]string{}, Deleted: map[string]bool{}, Members: map[string]*memberDetail{},
 		},
 	}
 }
 
 // run resumes an existing rollout, or starts a new one if existing is nil.
-func (e *execution) run(ctx context.Context, existing *record) (result, error) {
+func (e *execution) run(ctx context.Context, existing *journalRecord) (executionResult, error) {
 	if existing != nil {
 		return e.resume(ctx, existing)
 	}
@@ -40,35 +40,35 @@ func (e *execution) run(ctx context.Context, existing *record) (result, error) {
 }
 
 // start runs a new rollout. An error means that the journal is unavailable or that the rollout can be resumed.
-func (e *execution) start(ctx context.Context) (result, error) {
-	if replan, err := e.consultHistory(ctx); err != nil || replan {
-		return result{replan: &rollout.Replan{Wave: 1, Members: e.members}}, err
+func (e *execution) start(ctx context.Context) (executionResult, error) {
+	if replan, err := e.loadHistory(ctx); err != nil || replan {
+		return executionResult{replan: &rollout.Replan{Wave: 1, Members: e.members}}, err
 	}
 	members, notes, err := e.selectMembers(ctx)
 	if err != nil {
-		return result{}, err
+		return executionResult{}, err
 	}
 	if len(members) == 0 {
-		return result{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
+		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
 	}
 	for _, note := range notes {
-		e.reportLine(note)
+		e.reportProgressLine(note)
 	}
 	// A rollout that is rejected before its dry run is recorded with its objects too.
 	for _, member := range members {
-		e.recordClaims(member.Name, e.member(member.Name))
+		e.recordClaims(member.Name, e.memberDetail(member.Name))
 	}
-	m := rollout.New(time.Now(), e.config(), members)
+	m := rollout.New(time.Now(), e.machineConfig(), members)
 	if reason := e.g.stopReason(ctx, e.spec.Name, nil, true); reason != "" {
 		m.Stop(reason)
 	}
-	return e.drive(ctx, m)
+	return e.runStateMachine(ctx, m)
 }
 
 // selectMembers returns the members that take part. It returns none if there is nothing to do.
 func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member, notes []string, err error) {
 	candidates := e.members
-	if e.undoable != nil {
+	if e.undoableChanges != nil {
 		if candidates, err = e.membersToUndo(ctx); err != nil {
 			return nil, nil, err
 		}
@@ -81,7 +81,7 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.spec.Name,
 			e.target, note))
 	}
-	active, idle, outOfScope := 0, 0, e.outOfScope(ctx)
+	active, idle, outOfScope := 0, 0, e.scopeViolations(ctx)
 	for _, name := range candidates {
 		p := e.plans[name]
 		if !p.hasFailed() && len(p.Steps) == 0 {
@@ -100,10 +100,10 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 	if active == 0 && (idle > 0 || len(candidates) == 0 && len(e.members) > 0) {
 		return nil, notes, nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.earlierStages.excluded)) {
-		e.excluded = append(e.excluded, name)
+	for _, name := range slices.Sorted(maps.Keys(e.earlierStages.excludedMembers)) {
+		e.excludedMembers = append(e.excludedMembers, name)
 		members = append(members, rollout.Member{
-			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlierStages.excluded[name]},
+			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlierStages.excludedMembers[name]},
 		})
 	}
 	return members, notes, nil
@@ -115,11 +115,11 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
 	keep := make([]bool, len(e.members))
 	forEachMember(e.members, func(i int, member string) {
-		changes := e.undoable[member]
+		changes := e.undoableChanges[member]
 		if len(changes) == 0 {
 			return
 		}
-		live, a := e.g.getWithRetry(ctx, e.agentDeadline, member, changes[0].Ref)
+		live, a := e.g.getObjectWithRetry(ctx, e.agentDeadline, member, changes[0].Ref)
 		template := live.Fingerprint().Template
 		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t trackedObject) bool {
 			return t.After == nil && template != t.Before.Template || t.After != nil && template == t.After.Template
@@ -134,7 +134,7 @@ func (e *execution) membersToUndo(ctx context.Context) (members []string, err er
 }
 
 // outOfScope returns the members, connected or not, that do not allow their plans, with the reasons.
-func (e *execution) outOfScope(ctx context.Context) map[string]error {
+func (e *execution) scopeViolations(ctx context.Context) map[string]error {
 	rejected := map[string]error{}
 	for _, member := range e.members {
 		if p := e.plans[member]; !p.hasFailed() {
@@ -175,7 +175,7 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 
 // recordClaims stores the dry run's findings for a member, and adds the claims of the member's plan.
 func (e *execution) recordClaims(member string, detail *memberDetail) {
-	e.setMember(member, detail)
+	e.setMemberDetail(member, detail)
 	p := e.plans[member]
 	if p.hasFailed() {
 		return
@@ -205,38 +205,39 @@ func (g *Groups) stopReason(ctx context.Context, group string, members []rollout
 		}
 	}
 	if checkBreaker {
-		return g.Breaker.check(ctx)
+		return g.Breaker.refreshedProblem(ctx)
 	}
 	return ""
 }
 
 // resume continues a rollout from the journal, or returns its result if it has ended.
-func (e *execution) resume(ctx context.Context, r *record) (result, error) {
+func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResult, error) {
 	if r.isUnfinished() {
-		timeoutCtx, cancel := context.WithTimeout(ctx, journalTimeout)
+		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 		defer cancel()
 		owned, err := e.g.Journal.TakeOverRollout(timeoutCtx, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
 			string(rollout.Running))
 		if err != nil {
-			return result{}, err
+			return executionResult{}, err
 		}
 		// The previous owner may have written until now.
 		if r, err = e.g.findRecord(ctx, r.row.ID); err != nil {
-			return result{}, err
+			return executionResult{}, err
 		}
 		if r == nil || !owned && r.isUnfinished() {
-			return result{}, errTakenOver
+			return executionResult{}, errTakenOver
 		}
 	}
-	outputs, err := e.g.storedOutputs(r.row)
+	outputs, err := e.g.decryptOutputs(r.row)
 	if err != nil {
-		return result{}, err
+		return executionResult{}, err
 	}
 	if !r.isUnfinished() {
-		return result{state: r.state, errorMessage: r.summary.Error, warnings: r.summary.Warnings, outputs: outputs},
+		return executionResult{state: r.state, errorMessage: r.summary.Error, warnings: r.summary.Warnings,
+				outputs: outputs},
 			nil
 	}
-	e.row, e.excluded, e.recorded = r.row, r.summary.Excluded, true
+	e.row, e.excludedMembers, e.inJournal = r.row, r.summary.Excluded, true
 	e.outputs, e.outputsSaved = outputs, outputs != nil
 	if e.onRecorded != nil {
 		e.onRecorded()
@@ -254,16 +255,17 @@ func (e *execution) resume(ctx context.Context, r *record) (result, error) {
 		e.g.Log.Warn("resuming a rollout that was interrupted", "group", e.spec.Name, "rollout", e.id,
 			"change", r.row.Verb+" "+r.row.Target, "wavesStarted", r.state.Started)
 	}
-	return e.drive(ctx, rollout.Resume(time.Now(), e.config(), r.state))
+	return e.runStateMachine(ctx, rollout.Resume(time.Now(), e.machineConfig(), r.state))
 }
 
-func (e *execution) config() rollout.Config {
+func (e *execution) machineConfig() rollout.Config {
 	c := rollout.Config{
-		Split: e.spec.SplitWaves, MaxFailures: max(0, e.spec.MaximumFailures-e.earlierStages.failures),
-		MaxConcurrent: maxConcurrent, HealthTimeout: e.spec.Settle,
-		LastWaveTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), Replan: e.replan, PlannedWave: e.plannedWave,
+		Split: e.spec.SplitWaves, MaxFailures: max(0, e.spec.MaximumFailures-e.earlierStages.failedMemberCount),
+		MaxConcurrent: maxConcurrentMembers, HealthTimeout: e.spec.Settle,
+		LastWaveTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), Replan: e.replanEachWave,
+		PlannedWave: e.plannedWave,
 	}
-	if e.skipLastCheck {
+	if e.skipLastWaveHealthCheck {
 		c.LastWaveTimeout = 0
 	}
 	return c

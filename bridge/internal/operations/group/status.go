@@ -30,7 +30,7 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	var rows []store.Rollout
 	if id != "" {
@@ -60,7 +60,7 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 }
 
 // reason returns one line about why a rollout did not succeed, or what it waits for.
-func (r *record) reason() string {
+func (r *journalRecord) reason() string {
 	switch {
 	case r.row.State == stateInterrupted:
 		return "its bridge or Clouddriver stopped, and nothing resumed the rollout"
@@ -81,7 +81,7 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	rows, err := g.Journal.RunningRollouts(ctx, group)
 	if err != nil {
@@ -98,7 +98,7 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 
 // ReportTaskPolls implements plugin.Groups.
 func (g *Groups) ReportTaskPolls(ctx context.Context, tasks []string) error {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	return g.Journal.PutTaskPolls(ctx, tasks)
 }

@@ -52,9 +52,9 @@ type OutOfSyncObject struct {
 // Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
 // members. If dryRun is true, it stops after the preflight.
 func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
-	req := request{
-		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
-		command: []byte(syncVerb), plans: map[string]memberPlan{},
+	req := rolloutRequest{
+		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), isSync: true,
+		commandID: []byte(syncVerb), plans: map[string]memberPlan{},
 	}
 	if req.spec == nil {
 		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
@@ -76,7 +76,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	if err != nil {
 		return SyncResult{}, err
 	}
-	res := SyncResult{Objects: len(s.objects) + len(s.outdated), Outdated: s.outdated}
+	res := SyncResult{Objects: len(s.objects) + len(s.outdatedKeys), Outdated: s.outdatedKeys}
 	for _, member := range req.members {
 		synced, p, err := s.planMember(ctx, member, req.id)
 		if err != nil {
@@ -96,7 +96,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 		}
 		state, res.Error = finished.state, finished.errorMessage
 	}
-	e.annotateProblems(res.Accounts, state)
+	e.setObjectProblems(res.Accounts, state)
 	return res, ctx.Err()
 }
 
@@ -114,7 +114,7 @@ func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 
 // annotateProblems sets the problem of each object that was not synced to a member. The caller of a sync did not supply
 // the manifests, so the problems are redacted.
-func (e *execution) annotateProblems(accounts []AccountSyncResult, state rollout.State) {
+func (e *execution) setObjectProblems(accounts []AccountSyncResult, state rollout.State) {
 	for _, account := range accounts {
 		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
 		if i < 0 || state.Members[i].Phase == rollout.Healthy || state.Members[i].Phase == rollout.Applied {
@@ -136,25 +136,25 @@ func (e *execution) annotateProblems(accounts []AccountSyncResult, state rollout
 }
 
 // planMember returns the objects that are out of sync in a member, and the plan that syncs them.
-func (s *driftCheck) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
+func (s *driftDetector) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
 	synced := AccountSyncResult{Account: member}
 	var commands []*linkv1.Operation
 	var unavailable *memberPlan
 	for _, o := range s.objects {
-		state, checked := o.live[member]
-		if !checked || state.current {
+		state, checked := o.stateByMember[member]
+		if !checked || state.hasDesiredManifest {
 			continue
 		}
 		synced.OutOfSync = append(synced.OutOfSync, OutOfSyncObject{Object: o.key, Missing: state.missing,
 			Problem: state.problem})
 		switch {
 		case state.problem == "":
-			objectCommands, err := o.commands(state)
+			objectCommands, err := o.syncCommands(state)
 			if err != nil {
 				return synced, memberPlan{}, err
 			}
 			commands = append(commands, objectCommands...)
-		case !state.notAllowed && unavailable == nil:
+		case !state.outOfScope && unavailable == nil:
 			unavailable = &memberPlan{problem: problemf("%s: %s", o.key, state.problem),
 				disconnected: state.disconnected}
 		}
@@ -167,9 +167,9 @@ func (s *driftCheck) planMember(ctx context.Context, member, id string) (Account
 }
 
 // commands returns the operations that deploy the object to a member in the same way as the original stage.
-func (o *desiredObject) commands(state liveState) (commands []*linkv1.Operation, err error) {
+func (o *desiredObject) syncCommands(state memberObjectState) (commands []*linkv1.Operation, err error) {
 	op, ref := o.step.Op, o.step.Ref
-	if o.keepsCapacity() && !state.missing {
+	if o.usesSourceCapacity() && !state.missing {
 		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(state.replicas)); err != nil {
 			return nil, err
 		}

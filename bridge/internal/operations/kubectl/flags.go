@@ -22,7 +22,7 @@ var credentialFlags = []string{
 
 // flags holds the flags of all supported verbs. Each verb registers the flags that it accepts.
 type flags struct {
-	set *pflag.FlagSet
+	flagSet *pflag.FlagSet
 
 	namespace       string
 	requestTimeout  string
@@ -31,7 +31,7 @@ type flags struct {
 	labelSelector   string
 	fieldSelector   string
 	fieldManager    string
-	serverSide      bool
+	serverSideApply bool
 	forceConflicts  bool
 	ignoreNotFound  bool
 	cascade         string
@@ -48,7 +48,7 @@ type flags struct {
 	allNamespaces   bool
 
 	// recorded lists the parsed flags as kubectl's --record writes them: in order, with their long names.
-	recorded []string
+	recordedFlags []string
 }
 
 // logsFlags holds the flags that only "logs" accepts.
@@ -66,66 +66,70 @@ type logsFlags struct {
 // newFlags returns the flags that are common to all verbs. --record is accepted for every verb, although kubectl has
 // deprecated it and some verbs never had it.
 func newFlags(verb string) *flags {
-	f := &flags{set: pflag.NewFlagSet(verb, pflag.ContinueOnError)}
-	f.set.SetOutput(io.Discard)
-	f.set.Usage = func() {}
-	f.set.StringVarP(&f.namespace, "namespace", "n", "", "")
-	f.set.StringVar(&f.requestTimeout, "request-timeout", "0", "")
-	f.set.Int32P("v", "v", 0, "") // kubectl's log verbosity, which is ignored
-	f.set.BoolVar(&f.record, "record", false, "")
+	f := &flags{flagSet: pflag.NewFlagSet(verb, pflag.ContinueOnError)}
+	f.flagSet.SetOutput(io.Discard)
+	f.flagSet.Usage = func() {}
+	f.flagSet.StringVarP(&f.namespace, "namespace", "n", "", "")
+	f.flagSet.StringVar(&f.requestTimeout, "request-timeout", "0", "")
+	f.flagSet.Int32P("v", "v", 0, "") // kubectl's log verbosity, which is ignored
+	f.flagSet.BoolVar(&f.record, "record", false, "")
 	return f
 }
 
-func (f *flags) addOutputFlag()        { f.set.StringVarP(&f.output, "output", "o", "", "") }
-func (f *flags) addFilenameFlag()      { f.set.StringSliceVarP(&f.filenames, "filename", "f", nil, "") }
-func (f *flags) addLabelSelectorFlag() { f.set.StringVarP(&f.labelSelector, "selector", "l", "", "") }
-func (f *flags) addFieldSelectorFlag() { f.set.StringVar(&f.fieldSelector, "field-selector", "", "") }
-func (f *flags) addFieldManagerFlag()  { f.set.StringVar(&f.fieldManager, "field-manager", "", "") }
+func (f *flags) addOutputFlag()   { f.flagSet.StringVarP(&f.output, "output", "o", "", "") }
+func (f *flags) addFilenameFlag() { f.flagSet.StringSliceVarP(&f.filenames, "filename", "f", nil, "") }
+func (f *flags) addLabelSelectorFlag() {
+	f.flagSet.StringVarP(&f.labelSelector, "selector", "l", "", "")
+}
+func (f *flags) addFieldSelectorFlag() {
+	f.flagSet.StringVar(&f.fieldSelector, "field-selector", "", "")
+}
+func (f *flags) addFieldManagerFlag() { f.flagSet.StringVar(&f.fieldManager, "field-manager", "", "") }
 func (f *flags) addIgnoreNotFoundFlag() {
-	f.set.BoolVar(&f.ignoreNotFound, "ignore-not-found", false, "")
+	f.flagSet.BoolVar(&f.ignoreNotFound, "ignore-not-found", false, "")
 }
 
 func (f *flags) addServerSideFlags() {
-	f.set.BoolVar(&f.serverSide, "server-side", false, "")
-	f.set.BoolVar(&f.forceConflicts, "force-conflicts", false, "")
+	f.flagSet.BoolVar(&f.serverSideApply, "server-side", false, "")
+	f.flagSet.BoolVar(&f.forceConflicts, "force-conflicts", false, "")
 }
 
 func (f *flags) addDeleteFlags() {
-	f.set.StringVar(&f.cascade, "cascade", "background", "")
-	f.set.Lookup("cascade").NoOptDefVal = "background"
-	f.set.Int64Var(&f.gracePeriod, "grace-period", -1, "")
-	f.set.BoolVar(&f.wait, "wait", true, "")
+	f.flagSet.StringVar(&f.cascade, "cascade", "background", "")
+	f.flagSet.Lookup("cascade").NoOptDefVal = "background"
+	f.flagSet.Int64Var(&f.gracePeriod, "grace-period", -1, "")
+	f.flagSet.BoolVar(&f.wait, "wait", true, "")
 }
 
 // addLogsFlags registers the flags of "logs". The shorthand of --previous is a parameter, because other verbs use -p
 // for another flag.
 func (f *flags) addLogsFlags(previousShorthand string) {
-	f.set.StringVarP(&f.logs.container, "container", "c", "", "")
-	f.set.BoolVar(&f.logs.allContainers, "all-containers", false, "")
-	f.set.BoolVarP(&f.logs.previous, "previous", previousShorthand, false, "")
-	f.set.BoolVar(&f.logs.timestamps, "timestamps", false, "")
-	f.set.Int64Var(&f.logs.tail, "tail", -1, "")
-	f.set.DurationVar(&f.logs.since, "since", 0, "")
-	f.set.StringVar(&f.logs.sinceTime, "since-time", "", "")
-	f.set.Int64Var(&f.logs.limitBytes, "limit-bytes", 0, "")
+	f.flagSet.StringVarP(&f.logs.container, "container", "c", "", "")
+	f.flagSet.BoolVar(&f.logs.allContainers, "all-containers", false, "")
+	f.flagSet.BoolVarP(&f.logs.previous, "previous", previousShorthand, false, "")
+	f.flagSet.BoolVar(&f.logs.timestamps, "timestamps", false, "")
+	f.flagSet.Int64Var(&f.logs.tail, "tail", -1, "")
+	f.flagSet.DurationVar(&f.logs.since, "since", 0, "")
+	f.flagSet.StringVar(&f.logs.sinceTime, "since-time", "", "")
+	f.flagSet.Int64Var(&f.logs.limitBytes, "limit-bytes", 0, "")
 }
 
 func (f *flags) addScaleFlags() {
-	f.set.Int32Var(&f.replicas, "replicas", 0, "")
-	f.set.Int32Var(&f.currentReplicas, "current-replicas", -1, "")
+	f.flagSet.Int32Var(&f.replicas, "replicas", 0, "")
+	f.flagSet.Int32Var(&f.currentReplicas, "current-replicas", -1, "")
 }
 
 func (f *flags) addPatchFlags() {
-	f.set.StringVarP(&f.patch, "patch", "p", "", "")
-	f.set.StringVar(&f.patchType, "type", "strategic", "")
+	f.flagSet.StringVarP(&f.patch, "patch", "p", "", "")
+	f.flagSet.StringVar(&f.patchType, "type", "strategic", "")
 }
 
-func (f *flags) addRevisionFlag()   { f.set.Int64Var(&f.revision, "revision", 0, "") }
-func (f *flags) addToRevisionFlag() { f.set.Int64Var(&f.revision, "to-revision", 0, "") }
+func (f *flags) addRevisionFlag()   { f.flagSet.Int64Var(&f.revision, "revision", 0, "") }
+func (f *flags) addToRevisionFlag() { f.flagSet.Int64Var(&f.revision, "to-revision", 0, "") }
 func (f *flags) addAllNamespacesFlag() {
-	f.set.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, "")
+	f.flagSet.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, "")
 }
-func (f *flags) addContainersFlag() { f.set.BoolVar(&f.containers, "containers", false, "") }
+func (f *flags) addContainersFlag() { f.flagSet.BoolVar(&f.containers, "containers", false, "") }
 
 // addAllFlags registers every known flag, so that the verb can be distinguished from the value of a preceding flag.
 func (f *flags) addAllFlags() {
@@ -149,16 +153,16 @@ func (f *flags) addAllFlags() {
 // parse parses the arguments, which exclude the verb, and returns the positional arguments.
 func (f *flags) parse(arguments []string) ([]string, error) {
 	setFlag := func(flag *pflag.Flag, value string) error {
-		f.recorded = append(f.recorded, "--"+flag.Name+"="+value)
-		return f.set.Set(flag.Name, value)
+		f.recordedFlags = append(f.recordedFlags, "--"+flag.Name+"="+value)
+		return f.flagSet.Set(flag.Name, value)
 	}
-	if err := f.set.ParseAll(arguments, setFlag); err != nil {
+	if err := f.flagSet.ParseAll(arguments, setFlag); err != nil {
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) && slices.Contains(credentialFlags, unknown.GetSpecifiedName()) {
 			return nil, usageErrorf("--%s is not allowed: the account's agent determines the cluster and the credentials", unknown.GetSpecifiedName())
 		}
 		if errors.As(err, &unknown) {
-			return nil, usageErrorf("%v (%s supports %s)", err, f.set.Name(), f.names())
+			return nil, usageErrorf("%v (%s supports %s)", err, f.flagSet.Name(), f.formatFlagNames())
 		}
 		if errors.Is(err, pflag.ErrHelp) {
 			return nil, usageErrorf("help is not supported on this account")
@@ -174,7 +178,7 @@ func (f *flags) parse(arguments []string) ([]string, error) {
 			return nil, usageErrorf("%q: control characters are not allowed", s)
 		}
 	}
-	return f.set.Args(), nil
+	return f.flagSet.Args(), nil
 }
 
 // changeCause returns the command line that --record writes to the kubernetes.io/change-cause annotation, or "" without
@@ -183,13 +187,13 @@ func (f *flags) changeCause(arguments []string) string {
 	if !f.record {
 		return ""
 	}
-	all := append([]string{"kubectl", f.set.Name()}, arguments...)
-	return strings.Join(append(all, f.recorded...), " ")
+	all := append([]string{"kubectl", f.flagSet.Name()}, arguments...)
+	return strings.Join(append(all, f.recordedFlags...), " ")
 }
 
-func (f *flags) names() string {
+func (f *flags) formatFlagNames() string {
 	var names []string
-	f.set.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
+	f.flagSet.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
 	return strings.Join(names, " ")
 }
 
@@ -200,15 +204,15 @@ func (f *flags) requireJSON() error {
 	case "json":
 		return nil
 	case "":
-		return usageErrorf("%s: -o json is required; other output formats are not supported", f.set.Name())
+		return usageErrorf("%s: -o json is required; other output formats are not supported", f.flagSet.Name())
 	default:
-		return usageErrorf("%s: -o %s is not supported; use -o json", f.set.Name(), f.output)
+		return usageErrorf("%s: -o %s is not supported; use -o json", f.flagSet.Name(), f.output)
 	}
 }
 
 // requireStdin validates that manifests come from standard input. A file name would refer to the bridge's container.
 func (f *flags) requireStdin(positional []string, stdin []byte) error {
-	verb := f.set.Name()
+	verb := f.flagSet.Name()
 	if len(positional) > 0 {
 		return usageErrorf("Unexpected args: %v", positional)
 	}

@@ -80,11 +80,11 @@ func findVerb(arguments []string) int {
 		if strings.Contains(a, "=") {
 			continue
 		}
-		flag := all.set.Lookup(strings.TrimPrefix(a, "--"))
+		flag := all.flagSet.Lookup(strings.TrimPrefix(a, "--"))
 		if !strings.HasPrefix(a, "--") {
 			flag = nil
 			if len(a) == 2 {
-				flag = all.set.ShorthandLookup(a[1:])
+				flag = all.flagSet.ShorthandLookup(a[1:])
 			}
 		}
 		if flag != nil && flag.NoOptDefVal == "" {
@@ -115,7 +115,7 @@ func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error)
 	if err := f.requireJSON(); err != nil {
 		return nil, err
 	}
-	if namesMultipleResources(positional) {
+	if hasMultipleResources(positional) {
 		return f.parseGetMultiple(positional)
 	}
 	kinds, name, err := parseTarget("get", positional)
@@ -155,7 +155,7 @@ func parseApply(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, 
 	if err != nil {
 		return nil, err
 	}
-	if f.forceConflicts && !f.serverSide {
+	if f.forceConflicts && !f.serverSideApply {
 		return nil, usageErrorf("--force-conflicts only works with --server-side")
 	}
 	if err := f.requireManifests(positional, stdin); err != nil {
@@ -165,7 +165,7 @@ func parseApply(f *flags, arguments []string, stdin []byte) (*linkv1.Operation, 
 		Manifests:      stdin,
 		Namespace:      f.namespace,
 		LabelSelector:  f.labelSelector,
-		ServerSide:     f.serverSide,
+		ServerSide:     f.serverSideApply,
 		ForceConflicts: f.forceConflicts,
 		FieldManager:   f.fieldManager,
 		ChangeCause:    f.changeCause(nil),
@@ -241,7 +241,7 @@ func parseDelete(f *flags, arguments []string, _ []byte) (*linkv1.Operation, err
 		return nil, usageErrorf("name cannot be provided when a selector is specified")
 	}
 	ignore := f.ignoreNotFound
-	if f.labelSelector != "" && !f.set.Changed("ignore-not-found") {
+	if f.labelSelector != "" && !f.flagSet.Changed("ignore-not-found") {
 		ignore = true // A resource may disappear between the list and the delete.
 	}
 	grace := f.gracePeriod

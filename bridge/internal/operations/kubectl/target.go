@@ -53,7 +53,7 @@ func parseTarget(verb string, positional []string) (kinds []string, name string,
 
 // namesMultipleResources reports whether the arguments name more than one resource, as in "KIND A B" or "KIND/A
 // KIND/B".
-func namesMultipleResources(positional []string) bool {
+func hasMultipleResources(positional []string) bool {
 	return len(positional) > 2 || len(positional) == 2 && strings.Contains(positional[0], "/") &&
 		strings.Contains(positional[1], "/")
 }

@@ -23,7 +23,7 @@ func parseLogs(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error
 		return nil, usageErrorf("%s", logsUsage)
 	}
 	if len(positional) == 2 {
-		if f.set.Changed("container") {
+		if f.flagSet.Changed("container") {
 			return nil, usageErrorf("only one of -c or an inline [CONTAINER] arg is allowed")
 		}
 		f.logs.container = positional[1]
@@ -84,7 +84,7 @@ func parseScale(f *flags, arguments []string, _ []byte) (*linkv1.Operation, erro
 		return nil, err
 	}
 	switch {
-	case !f.set.Changed("replicas"):
+	case !f.flagSet.Changed("replicas"):
 		return nil, usageErrorf(`required flag(s) "replicas" not set`)
 	case f.replicas < 0:
 		return nil, usageErrorf("The --replicas=COUNT flag is required, and COUNT must be greater than or equal to 0")
@@ -149,7 +149,7 @@ func parseRollout(f *flags, arguments []string, _ []byte) (*linkv1.Operation, er
 	}
 	action, positional := positional[0], positional[1:]
 	for flag, owner := range map[string]string{"revision": "history", "to-revision": "undo"} {
-		if f.set.Changed(flag) && action != owner {
+		if f.flagSet.Changed(flag) && action != owner {
 			return nil, usageErrorf("unknown flag: --%s (for rollout %s)", flag, action)
 		}
 	}

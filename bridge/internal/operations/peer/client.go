@@ -23,9 +23,9 @@ const (
 	lookupInterval = time.Second
 	lookupTimeout  = 3 * time.Second
 	// openTimeout limits how long a peer may take to confirm that a relay is open.
-	openTimeout = 5 * time.Second
+	relayOpenTimeout = 5 * time.Second
 	// idleTimeout is how long a relay stays open without operations.
-	idleTimeout = time.Minute
+	relayIdleTimeout = time.Minute
 	// maxRelays limits the relays that this bridge opens.
 	maxRelays = 10_000
 )
@@ -78,7 +78,7 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 		accounts := c.opts.Router.UnservedAccounts()
 		found := c.findSessions(ctx, accounts)
-		c.withdrawStale(accounts, found)
+		c.withdrawStaleAccounts(accounts, found)
 		for _, s := range found {
 			if rl := c.trackSession(s); rl != nil {
 				relays.Go(func() { c.runRelay(ctx, rl) })
@@ -104,17 +104,17 @@ func (c *Client) findSessions(ctx context.Context, accounts []string) []store.Ag
 
 // relay is a connection to one session on another bridge.
 type relay struct {
-	session, instance string
-	endpoint          endpoint
+	sessionID, agentInstance string
+	endpoint                 endpoint
 	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
 	agentName string
 	// These fields are guarded by Client.mu. open is true while the relay is registered with the router.
-	accounts map[string]bool
-	open     bool
+	accounts   map[string]bool
+	registered bool
 }
 
 // key returns the name of the session in the router.
-func (rl *relay) key() string { return rl.endpoint.bridge + "/" + rl.session }
+func (rl *relay) routerSessionID() string { return rl.endpoint.bridgeName + "/" + rl.sessionID }
 
 // trackSession records which accounts a session serves. It returns the session's relay if the relay is new and must be
 // opened, and nil otherwise.
@@ -126,13 +126,13 @@ func (c *Client) trackSession(s store.Agent) *relay {
 		if len(c.relays) >= maxRelays {
 			return nil
 		}
-		rl = &relay{session: s.Session, agentName: s.Agent, endpoint: endpoint{s.Bridge, s.Address},
+		rl = &relay{sessionID: s.Session, agentName: s.Agent, endpoint: endpoint{s.Bridge, s.Address},
 			accounts: map[string]bool{}}
 		c.relays[s.Session] = rl
 	}
 	for _, account := range s.Accounts {
-		if !rl.accounts[account] && rl.open {
-			c.opts.Router.Serve(rl.key(), account, false)
+		if !rl.accounts[account] && rl.registered {
+			c.opts.Router.Serve(rl.routerSessionID(), account, false)
 		}
 		rl.accounts[account] = true
 	}
@@ -144,7 +144,7 @@ func (c *Client) trackSession(s store.Agent) *relay {
 
 // withdrawStale removes accounts from the relays of sessions that no longer serve them. found must contain all sessions
 // of the accounts.
-func (c *Client) withdrawStale(accounts []string, found []store.Agent) {
+func (c *Client) withdrawStaleAccounts(accounts []string, found []store.Agent) {
 	type entry struct{ account, session string }
 	listed, queried := map[entry]bool{}, map[string]bool{}
 	for _, s := range found {
@@ -159,12 +159,12 @@ func (c *Client) withdrawStale(accounts []string, found []store.Agent) {
 	defer c.mu.Unlock()
 	for _, rl := range c.relays {
 		for account := range rl.accounts {
-			if !queried[account] || listed[entry{account, rl.session}] {
+			if !queried[account] || listed[entry{account, rl.sessionID}] {
 				continue
 			}
 			delete(rl.accounts, account)
-			if rl.open {
-				c.opts.Router.Withdraw(rl.key(), account)
+			if rl.registered {
+				c.opts.Router.Withdraw(rl.routerSessionID(), account)
 			}
 		}
 	}
@@ -175,13 +175,13 @@ func (c *Client) runRelay(ctx context.Context, rl *relay) {
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		delete(c.relays, rl.session)
+		delete(c.relays, rl.sessionID)
 	}()
 	start := time.Now()
 	err := c.forwardFrames(ctx, rl)
 	if err != nil && ctx.Err() == nil {
-		c.opts.Log.Info("relay to peer bridge closed", "bridge", rl.endpoint.bridge, "address", rl.endpoint.address,
-			"session", rl.session,
+		c.opts.Log.Info("relay to peer bridge closed", "bridge", rl.endpoint.bridgeName, "address", rl.endpoint.address,
+			"session", rl.sessionID,
 			"age", time.Since(start).Round(time.Millisecond).String(), "reason", err.Error())
 		if time.Since(start) < lookupInterval {
 			// Back off before retrying an endpoint that failed immediately.
@@ -231,13 +231,13 @@ func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 // openRelay requests a relay and waits for the peer to confirm it.
 func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, client peerv1.PeerServiceClient,
 	rl *relay) (grpc.BidiStreamingClient[peerv1.RelayRequest, peerv1.RelayResponse], error) {
-	defer time.AfterFunc(openTimeout, func() { cancel(context.DeadlineExceeded) }).Stop()
+	defer time.AfterFunc(relayOpenTimeout, func() { cancel(context.DeadlineExceeded) }).Stop()
 	stream, err := client.Relay(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// Without TakesReturned, a 0.1.0 bridge closes the relay instead of returning an operation.
-	open := &peerv1.OpenRelay{Session: rl.session, TakesReturned: true}
+	open := &peerv1.OpenRelay{Session: rl.sessionID, TakesReturned: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	if err != nil {
 		return nil, err
 	}
-	rl.instance = opened.GetOpened().GetInstance()
+	rl.agentInstance = opened.GetOpened().GetInstance()
 	return stream, nil
 }
 
@@ -253,11 +253,11 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 func (c *Client) register(rl *relay) *operations.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	frames := c.opts.Router.OpenStream(rl.key(), rl.instance)
+	frames := c.opts.Router.OpenStream(rl.routerSessionID(), rl.agentInstance)
 	frames.AgentName = rl.agentName
-	rl.open = true
+	rl.registered = true
 	for account := range rl.accounts {
-		c.opts.Router.Serve(rl.key(), account, false)
+		c.opts.Router.Serve(rl.routerSessionID(), account, false)
 	}
 	return frames
 }
@@ -265,14 +265,14 @@ func (c *Client) register(rl *relay) *operations.Stream {
 func (c *Client) unregister(rl *relay) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	rl.open = false
-	c.opts.Router.CloseStream(rl.key())
+	rl.registered = false
+	c.opts.Router.CloseStream(rl.routerSessionID())
 }
 
 // sendFrames sends the router's frames until the relay closes or has been idle for idleTimeout.
 func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
 	peerv1.RelayResponse], frames *operations.Stream) error {
-	idle := time.NewTicker(idleTimeout / 4)
+	idle := time.NewTicker(relayIdleTimeout / 4)
 	defer idle.Stop()
 	lastUsed := time.Now()
 	for {
@@ -288,10 +288,10 @@ func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStre
 			return context.Cause(ctx)
 		case <-frames.Wake:
 		case now := <-idle.C:
-			if c.opts.Router.IsBusy(rl.key()) {
+			if c.opts.Router.IsBusy(rl.routerSessionID()) {
 				lastUsed = now
 			}
-			if now.Sub(lastUsed) > idleTimeout {
+			if now.Sub(lastUsed) > relayIdleTimeout {
 				return nil
 			}
 		}
@@ -299,7 +299,7 @@ func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStre
 }
 
 // endpoint is the name and address of a bridge.
-type endpoint struct{ bridge, address string }
+type endpoint struct{ bridgeName, address string }
 
 // sharedConn is a reference-counted connection that relays share.
 type sharedConn struct {
@@ -319,7 +319,7 @@ func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(
 	shared := c.conns[p]
 	if shared == nil {
 		conn, err := grpc.NewClient("passthrough:///"+p.address,
-			grpc.WithTransportCredentials(credentials.NewTLS(c.opts.TLS(p.bridge))),
+			grpc.WithTransportCredentials(credentials.NewTLS(c.opts.TLS(p.bridgeName))),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
 		if err != nil {

@@ -63,7 +63,7 @@ func (c *Client) queryPeer(ctx context.Context, p endpoint, accounts []string) (
 	for _, s := range resp.GetSessions() {
 		list = append(list, store.Agent{
 			Session:  s.GetSession(),
-			Bridge:   p.bridge,
+			Bridge:   p.bridgeName,
 			Address:  p.address,
 			Accounts: []string{s.GetAccount()},
 		})

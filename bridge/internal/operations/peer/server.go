@@ -89,7 +89,7 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	}
 }
 
-func toRelayResponse(up *operations.RelayUp) *peerv1.RelayResponse {
+func toRelayResponse(up *operations.RelayMessage) *peerv1.RelayResponse {
 	if up.Frame != nil {
 		return &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Frame{Frame: up.Frame}}
 	}

@@ -37,7 +37,7 @@ func ParseWaves(values []string) (waves []Wave, problems []error) {
 func (s *Spec) SplitWaves(members []string) (waves [][]string) {
 	start := 0
 	for _, w := range append(slices.Clone(s.Waves), Wave{Share: 1}) {
-		if end := w.end(len(members)); end > start {
+		if end := w.cumulativeSize(len(members)); end > start {
 			waves = append(waves, members[start:end])
 			start = end
 		}
@@ -46,6 +46,6 @@ func (s *Spec) SplitWaves(members []string) (waves [][]string) {
 }
 
 // end returns how many of total members are updated by the end of the wave.
-func (w Wave) end(total int) int {
+func (w Wave) cumulativeSize(total int) int {
 	return min(total, max(1, w.Accounts, int(math.Ceil(w.Share*float64(total)))))
 }

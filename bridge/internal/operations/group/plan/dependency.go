@@ -23,7 +23,7 @@ func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
 }
 
 // Definition returns the earlier step that applies the CustomResourceDefinition for the object of step i.
-func (p *Plan) Definition(i int) (Step, bool) {
+func (p *Plan) FindCRDStep(i int) (Step, bool) {
 	for _, earlier := range p.Steps[:i] {
 		if earlier.Manifest == nil || !earlier.Ref.Is("customResourceDefinition") {
 			continue

@@ -38,14 +38,14 @@ func (o Object) Fingerprint() Fingerprint {
 	case ref.IsController():
 		replicas, _ := spec["replicas"].(json.Number)
 		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
-		f.Content, f.Template = hash(withoutReplicas(spec)), hash(spec["template"])
+		f.Content, f.Template = hashJSON(withoutReplicas(spec)), hashJSON(spec["template"])
 	case ref.Is("configMap", "secret"):
 		// A controller may fill an empty object, such as a CA bundle or a service account token.
 		if len(o.Map("data"))+len(o.Map("binaryData")) > 0 {
-			f.Content = hash([]any{o["data"], o["binaryData"]})
+			f.Content = hashJSON([]any{o["data"], o["binaryData"]})
 		}
 	case o.LastApplied() != nil:
-		f.Content = hash(o.LastApplied().Content())
+		f.Content = hashJSON(o.LastApplied().Content())
 	}
 	return f
 }
@@ -57,7 +57,7 @@ func (o Object) fullHash() string {
 			annotations[name] = value
 		}
 	}
-	return hash([]any{o.comparableContent(), o.Labels(), annotations, o.Map("metadata")["finalizers"]})
+	return hashJSON([]any{o.comparableContent(), o.Labels(), annotations, o.Map("metadata")["finalizers"]})
 }
 
 // comparableContent returns the content without the number of replicas, which an autoscaler may own.
@@ -80,7 +80,7 @@ func withoutReplicas(spec Object) Object {
 	return spec
 }
 
-func hash(value any) string {
+func hashJSON(value any) string {
 	content, _ := json.Marshal(value) // The value was decoded from JSON. Map keys are sorted.
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:12])
@@ -89,9 +89,9 @@ func hash(value any) string {
 // HasContent reports whether a live object has the content of a manifest, apart from metadata and replicas.
 func (o Object) HasContent(manifest Object) bool {
 	if applied := o.LastApplied(); applied != nil {
-		return equal(applied.comparableContent(), manifest.comparableContent())
+		return jsonEqual(applied.comparableContent(), manifest.comparableContent())
 	}
-	return covers(o.comparableContent(), manifest.comparableContent())
+	return containsFields(o.comparableContent(), manifest.comparableContent())
 }
 
 // SameContent reports whether two last applied configurations differ at most in their metadata.
@@ -102,7 +102,7 @@ func SameContent(a, b string) bool {
 	first, errFirst := Decode([]byte(a))
 	second, errSecond := Decode([]byte(b))
 	return errFirst == nil && errSecond == nil &&
-		equal(map[string]any(first.Content()), map[string]any(second.Content()))
+		jsonEqual(map[string]any(first.Content()), map[string]any(second.Content()))
 }
 
 // WasAppliedFrom reports whether a manifest is the last one that was applied to a live object. Without kubectl's
@@ -110,7 +110,7 @@ func SameContent(a, b string) bool {
 func (o Object) WasAppliedFrom(manifest Object) bool {
 	applied := o.LastApplied()
 	if applied == nil {
-		return covers(map[string]any(o), map[string]any(manifest))
+		return containsFields(map[string]any(o), map[string]any(manifest))
 	}
 	// kubectl adds a namespace and empty annotations before it records a manifest.
 	normalize := func(o Object) map[string]any {
@@ -122,12 +122,12 @@ func (o Object) WasAppliedFrom(manifest Object) bool {
 		o["metadata"] = map[string]any(metadata)
 		return o
 	}
-	return equal(normalize(applied), normalize(manifest))
+	return jsonEqual(normalize(applied), normalize(manifest))
 }
 
 // equal reports whether two JSON values are the same, however their numbers are written. An empty object differs from
 // a missing one: an empty selector matches everything.
-func equal(a, b any) bool {
+func jsonEqual(a, b any) bool {
 	switch a := a.(type) {
 	case map[string]any:
 		b, isMap := b.(map[string]any)
@@ -137,25 +137,25 @@ func equal(a, b any) bool {
 			}
 		}
 		for key, value := range a {
-			if !equal(value, b[key]) {
+			if !jsonEqual(value, b[key]) {
 				return false
 			}
 		}
 		return isMap
 	case []any:
 		b, isList := b.([]any)
-		return isList && slices.EqualFunc(a, b, equal)
+		return isList && slices.EqualFunc(a, b, jsonEqual)
 	}
-	return covers(b, a)
+	return containsFields(b, a)
 }
 
 // covers reports whether a JSON value has every field of another one.
-func covers(actual, want any) bool {
+func containsFields(actual, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
 		actual, isMap := actual.(map[string]any)
 		for key, value := range want {
-			if !isMap || !covers(actual[key], value) {
+			if !isMap || !containsFields(actual[key], value) {
 				return false
 			}
 		}
@@ -166,7 +166,7 @@ func covers(actual, want any) bool {
 			return false
 		}
 		for i := range want {
-			if !covers(actual[i], want[i]) {
+			if !containsFields(actual[i], want[i]) {
 				return false
 			}
 		}

@@ -40,7 +40,7 @@ func Decode(content []byte) (Object, error) {
 }
 
 // Documents returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
-func Documents(manifests []byte) (objects []Object, err error) {
+func DecodeManifests(manifests []byte) (objects []Object, err error) {
 	const bufferBytes = 4096
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), bufferBytes)
 	for {
@@ -55,7 +55,7 @@ func Documents(manifests []byte) (objects []Object, err error) {
 		}
 		o, err := Decode(document)
 		if err == nil {
-			objects, err = flatten(objects, o, "", "")
+			objects, err = appendFlattened(objects, o, "", "")
 		}
 		if err != nil {
 			return nil, err
@@ -65,7 +65,7 @@ func Documents(manifests []byte) (objects []Object, err error) {
 
 // flatten appends an object, or the items of a list. As in kubectl, an item that has neither an apiVersion nor a kind
 // inherits both from its list, such as a SecretList.
-func flatten(objects []Object, o Object, apiVersion, kind string) (_ []Object, err error) {
+func appendFlattened(objects []Object, o Object, apiVersion, kind string) (_ []Object, err error) {
 	if o != nil && o.Text("apiVersion") == "" && o.Text("kind") == "" {
 		o["apiVersion"], o["kind"] = apiVersion, kind
 	}
@@ -78,7 +78,8 @@ func flatten(objects []Object, o Object, apiVersion, kind string) (_ []Object, e
 	}
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
-		objects, err = flatten(objects, fields, o.Text("apiVersion"), strings.TrimSuffix(o.Text("kind"), "List"))
+		objects, err = appendFlattened(objects, fields, o.Text("apiVersion"), strings.TrimSuffix(o.Text("kind"),
+			"List"))
 		if err != nil {
 			return nil, err
 		}

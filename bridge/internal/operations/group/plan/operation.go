@@ -9,21 +9,21 @@ import (
 )
 
 // source is the input of an apply, a create or a replace.
-type source struct {
+type manifestInput struct {
 	manifests           []byte
 	namespace, selector string
 }
 
-func manifestsOf(op *linkv1.Operation) (source, bool) {
+func manifestsOf(op *linkv1.Operation) (manifestInput, bool) {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Apply:
-		return source{o.Apply.GetManifests(), o.Apply.GetNamespace(), o.Apply.GetLabelSelector()}, true
+		return manifestInput{o.Apply.GetManifests(), o.Apply.GetNamespace(), o.Apply.GetLabelSelector()}, true
 	case *linkv1.Operation_Create:
-		return source{o.Create.GetManifests(), o.Create.GetNamespace(), o.Create.GetLabelSelector()}, true
+		return manifestInput{o.Create.GetManifests(), o.Create.GetNamespace(), o.Create.GetLabelSelector()}, true
 	case *linkv1.Operation_Replace:
-		return source{manifests: o.Replace.GetManifests(), namespace: o.Replace.GetNamespace()}, true
+		return manifestInput{manifests: o.Replace.GetManifests(), namespace: o.Replace.GetNamespace()}, true
 	}
-	return source{}, false
+	return manifestInput{}, false
 }
 
 // Manifests returns the manifests of an apply, a create or a replace, and nil for other operations.

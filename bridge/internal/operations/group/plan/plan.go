@@ -63,20 +63,20 @@ func New(commands []*linkv1.Operation, seed string, caller *linkv1.Caller) (*Pla
 		}
 		_, _ = digest.Write(content) // A hash never fails.
 		op.Caller = caller
-		steps, err := split(op, fmt.Sprint(seed, "/", i))
+		steps, err := splitIntoSteps(op, fmt.Sprint(seed, "/", i))
 		if err != nil {
 			return nil, err
 		}
 		for _, step := range steps {
 			step.Command, step.Secret = i, redact.MayTouchSecret(step.Op)
-			p.add(step)
+			p.addStep(step)
 		}
 	}
 	p.Digest, p.Claims = hex.EncodeToString(digest.Sum(nil)[:16]), p.claims()
 	return p, nil
 }
 
-func (p *Plan) add(step Step) {
+func (p *Plan) addStep(step Step) {
 	if n := len(p.Steps); n > 0 {
 		previous := &p.Steps[n-1]
 		if previous.Op.GetDelete() != nil && step.Op.GetApply() != nil && previous.Ref.Key() == step.Ref.Key() {
@@ -88,22 +88,22 @@ func (p *Plan) add(step Step) {
 }
 
 // split returns the steps of one command.
-func split(op *linkv1.Operation, seed string) (steps []Step, err error) {
+func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error) {
 	source, hasManifests := manifestsOf(op)
 	if !hasManifests {
-		ref, err := namedRef(op)
+		ref, err := targetRef(op)
 		return []Step{{Op: op, Ref: ref}}, err
 	}
 	selector, err := labels.Parse(source.selector)
 	if err != nil {
 		return nil, fmt.Errorf("invalid label selector %q: %w", source.selector, err)
 	}
-	documents, err := Documents(source.manifests)
+	documents, err := DecodeManifests(source.manifests)
 	if err != nil {
 		return nil, err
 	}
 	// A single JSON object, which is what Clouddriver sends, reaches the members byte for byte.
-	verbatim := len(documents) == 1 && isObject(source.manifests)
+	verbatim := len(documents) == 1 && isSingleJSONObject(source.manifests)
 	for i, manifest := range documents {
 		if !selector.Matches(labels.Set(manifest.Labels())) {
 			continue
@@ -123,14 +123,14 @@ func split(op *linkv1.Operation, seed string) (steps []Step, err error) {
 	return steps, nil
 }
 
-func isObject(manifests []byte) bool {
+func isSingleJSONObject(manifests []byte) bool {
 	var fields map[string]json.RawMessage
 	return json.Unmarshal(manifests, &fields) == nil && fields["items"] == nil
 }
 
 // namedRef returns the object that an operation without manifests changes. An unknown operation is an error, so that a
 // new operation cannot bypass the checks of a rollout.
-func namedRef(op *linkv1.Operation) (Ref, error) {
+func targetRef(op *linkv1.Operation) (Ref, error) {
 	var named interface {
 		GetKind() string
 		GetNamespace() string
@@ -179,7 +179,7 @@ func (p *Plan) claims() map[string]string {
 		}
 		digest := ""
 		if step.Manifest != nil && !step.Recreate {
-			digest = hash([]any{step.Ref.Name, step.Manifest.Content()})
+			digest = hashJSON([]any{step.Ref.Name, step.Manifest.Content()})
 		}
 		AddClaim(claims, step.Ref.Key(), digest)
 		// A new version of a ReplicaSet or ConfigMap supersedes a rollout of the previous version.
@@ -200,7 +200,7 @@ func AddClaim(claims map[string]string, key, digest string) {
 }
 
 // Conflict reports whether two rollouts change the same object in different ways.
-func Conflict(a, b map[string]string) bool {
+func ClaimsConflict(a, b map[string]string) bool {
 	for key, digest := range a {
 		if other, found := b[key]; found && (digest == "" || digest != other) {
 			return true

@@ -156,7 +156,7 @@ func TestConflict_ComparesClaims(t *testing.T) {
 		{version("v001"), version("v002"), true},
 	} {
 		a, b := planOf(t, c.a).Claims, planOf(t, c.b).Claims
-		if Conflict(a, b) != c.want || Conflict(b, a) != c.want {
+		if ClaimsConflict(a, b) != c.want || ClaimsConflict(b, a) != c.want {
 			t.Errorf("%s and %s: want %t", c.a, c.b, c.want)
 		}
 	}
@@ -197,7 +197,7 @@ func TestPlan_FindsDependenciesInEarlierSteps(t *testing.T) {
 		t.Error("a step depends on itself")
 	}
 	for i := range p.Steps {
-		if _, found := p.Definition(i); found != (i == 4) {
+		if _, found := p.FindCRDStep(i); found != (i == 4) {
 			t.Errorf("step %d: has a definition = %t", i, found)
 		}
 	}

@@ -51,11 +51,11 @@ func (Replan) action() {}
 func (Finish) action() {}
 
 // Verdict classifies the result of an action on a member.
-type Verdict int
+type ResultCode int
 
 // The verdicts. The zero value is a failure.
 const (
-	Failure Verdict = iota
+	Failure ResultCode = iota
 	Success
 	// Skip excludes the member from the rollout. It applies only to a dry run.
 	Skip
@@ -71,7 +71,7 @@ const (
 type Result struct {
 	Problem
 
-	Verdict Verdict
+	Verdict ResultCode
 	// Untouched reports that a failed Apply is known to have changed nothing.
 	Untouched bool
 }

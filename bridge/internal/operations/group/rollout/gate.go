@@ -25,19 +25,19 @@ const (
 )
 
 // gate is the state of the conditions for the next wave.
-type gate struct {
+type waveGate struct {
 	createdAt time.Time
 	// waveStartedAt and waveEndedAt are zero if this owner has not seen the event for the current wave.
 	waveStartedAt, waveEndedAt time.Time
 	// verifyFrom is the start of the current round of checks of earlier members, and verifiedAt the end of the last
 	// round.
-	verifyFrom, verifiedAt time.Time
+	minHealthyAt, verifiedAt time.Time
 	// stalePlans reports that the rollout has waited since its plans were made.
 	stalePlans bool
 	waveCount  int
 }
 
-func (g *gate) waves(s State) int {
+func (g *waveGate) totalWaves(s State) int {
 	if g.waveCount == 0 {
 		g.waveCount = s.Waves()
 	}
@@ -46,10 +46,12 @@ func (g *gate) waves(s State) int {
 
 // MayChange reports whether an Apply in flight may make its first change now. An Apply can wait for an agent and read
 // objects first, and the rollout may have been stopped or paused in the meantime.
-func (m *Machine) MayChange(now time.Time) bool { return !m.state.Stopping && m.mayChange(now) }
+func (m *Machine) MayChange(now time.Time) bool {
+	return !m.state.Stopping && m.signalsAllowChange(now)
+}
 
 // mayChange reports whether the latest signals allow a change of a member.
-func (m *Machine) mayChange(now time.Time) bool {
+func (m *Machine) signalsAllowChange(now time.Time) bool {
 	return m.journal.hasLease(now) && m.journal.signals.BlockedBy == "" && !m.isPaused(now)
 }
 
@@ -62,7 +64,7 @@ func (m *Machine) isPaused(now time.Time) bool {
 func (m *Machine) stopIfTimedOut(now time.Time) {
 	switch {
 	case m.journal.isUnavailable(now):
-		m.Stop(fmt.Sprintf("the database has been unavailable for %s: %s", m.journal.timeout(), m.journal.lastError))
+		m.Stop(fmt.Sprintf("the database has been unavailable for %s: %s", m.journal.outageTimeout(), m.journal.lastError))
 	case m.journal.signals.Polled && m.journal.hasLease(now) && now.Sub(m.journal.polledAt) > AbandonTimeout:
 		m.Stop(fmt.Sprintf("Orca has not polled the task for %s; the pipeline was canceled or timed out",
 			AbandonTimeout))
@@ -100,17 +102,17 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	}
 	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWaveDuration
 	needsPlans := m.cfg.Replan && (wave != m.cfg.PlannedWave || g.stalePlans)
-	if !m.mayChange(now) || needsPoll && m.journal.signals.Polled && m.journal.polledAt.Before(g.waveEndedAt) ||
-		needsPlans && m.awaitsPreviousOwner(now) {
-		g.verifyFrom = time.Time{}
+	if !m.signalsAllowChange(now) || needsPoll && m.journal.signals.Polled &&
+		m.journal.polledAt.Before(g.waveEndedAt) || needsPlans && m.mustWaitForPreviousOwner(now) {
+		g.minHealthyAt = time.Time{}
 		return nil
 	}
-	if actions, verified := m.verify(now, wave); !verified {
+	if actions, verified := m.verifyEarlierWaves(now, wave); !verified {
 		return actions
 	}
 	if needsPlans {
 		m.journal.requiredVersion = m.journal.version
-		if m.journal.savedVersion < m.journal.requiredVersion || m.journal.inFlight {
+		if m.journal.savedVersion < m.journal.requiredVersion || m.journal.saveInFlight {
 			return nil
 		}
 		m.finished = true
@@ -124,41 +126,41 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	m.state.Started = wave
 	m.journal.version++
 	m.journal.requiredVersion = m.journal.version
-	g.waveStartedAt, g.waveEndedAt, g.verifyFrom, g.verifiedAt = now, time.Time{}, time.Time{}, now
+	g.waveStartedAt, g.waveEndedAt, g.minHealthyAt, g.verifiedAt = now, time.Time{}, time.Time{}, now
 	return nil
 }
 
 // mayApply reports whether members of the current wave can be changed now. It returns the checks that must pass first.
 func (m *Machine) mayApply(now time.Time) (checks []Action, ok bool) {
 	switch {
-	case m.journal.savedVersion < m.journal.requiredVersion || !m.mayChange(now):
-		m.gate.verifyFrom = time.Time{}
+	case m.journal.savedVersion < m.journal.requiredVersion || !m.signalsAllowChange(now):
+		m.gate.minHealthyAt = time.Time{}
 		return nil, false
 	case now.Sub(m.gate.verifiedAt) <= verificationTTL:
 		return nil, true
 	}
-	if checks, ok = m.verify(now, m.state.Started); ok {
-		m.gate.verifyFrom, m.gate.verifiedAt = time.Time{}, now
+	if checks, ok = m.verifyEarlierWaves(now, m.state.Started); ok {
+		m.gate.minHealthyAt, m.gate.verifiedAt = time.Time{}, now
 	}
 	return checks, ok
 }
 
 // verify checks the members before a wave again. A member can crash, or be repaired by hand, after it was healthy.
-func (m *Machine) verify(now time.Time, wave int) (actions []Action, verified bool) {
+func (m *Machine) verifyEarlierWaves(now time.Time, wave int) (actions []Action, verified bool) {
 	g := &m.gate
 	if slices.ContainsFunc(m.state.Members, func(e Member) bool { return e.Wave < wave && e.Phase == Progressing }) {
 		// The other members' results would be outdated by the time that this member is healthy.
-		g.verifyFrom = time.Time{}
+		g.minHealthyAt = time.Time{}
 		return nil, false
 	}
-	if g.verifyFrom.IsZero() {
-		g.verifyFrom = now.Add(-healthTTL)
+	if g.minHealthyAt.IsZero() {
+		g.minHealthyAt = now.Add(-healthTTL)
 	}
 	verified = true
 	for i, member := range m.state.Members {
-		w := &m.work[i]
+		w := &m.runtime[i]
 		if member.Wave >= wave || member.Phase != Healthy || m.cfg.HealthTimeout == 0 ||
-			!w.busy && w.healthyAt.After(g.verifyFrom) {
+			!w.busy && w.healthyAt.After(g.minHealthyAt) {
 			continue
 		}
 		verified = false
@@ -173,7 +175,7 @@ func (m *Machine) verify(now time.Time, wave int) (actions []Action, verified bo
 // awaitsPreviousOwner reports whether a change that an earlier owner started may still reach a member. That owner can
 // be alive and within its lease. The rollout must not end until then, because a newer rollout would stop waiting and
 // be overwritten.
-func (m *Machine) awaitsPreviousOwner(now time.Time) bool {
-	return now.Sub(m.gate.createdAt) < SilenceTimeout &&
-		slices.ContainsFunc(m.work, func(w memberWork) bool { return w.mayBeInFlight })
+func (m *Machine) mustWaitForPreviousOwner(now time.Time) bool {
+	return now.Sub(m.gate.createdAt) < HeartbeatTimeout &&
+		slices.ContainsFunc(m.runtime, func(w memberRuntime) bool { return w.mayBeInFlight })
 }

@@ -11,53 +11,53 @@ const (
 	LeaseTTL = 10 * time.Second
 	// SilenceTimeout is how long an owner must have been silent before a newer rollout stops waiting for it. It leaves
 	// time for the changes that the owner started within its lease.
-	SilenceTimeout = 45 * time.Second
+	HeartbeatTimeout = 45 * time.Second
 	// JournalTimeout is how long a rollout waits for an unavailable database, and firstWriteTimeout how long it waits
 	// before it has ever reached the journal.
-	JournalTimeout    = 5 * time.Minute
-	firstWriteTimeout = time.Minute
+	JournalOutageTimeout = 5 * time.Minute
+	firstWriteTimeout    = time.Minute
 )
 
 // journal tracks which version of the state has been saved. Every change of the state increments version.
-type journal struct {
+type journalState struct {
 	version, savedVersion int
 	// requiredVersion is the version that must be saved before the rollout continues.
 	requiredVersion int
 	// resumed reports that an earlier owner has reached the journal.
 	resumed bool
 
-	inFlight    bool
-	sentVersion int
-	sentAt      time.Time
+	saveInFlight bool
+	sentVersion  int
+	sentAt       time.Time
 
 	// leaseFrom is when the last successful write was sent.
-	leaseFrom time.Time
-	signals   Signals
-	polledAt  time.Time
+	leaseStartedAt time.Time
+	signals        Signals
+	polledAt       time.Time
 
 	failingSince time.Time
 	lastError    string
 }
 
-func (j *journal) hasLease(now time.Time) bool {
-	return !j.leaseFrom.IsZero() && now.Sub(j.leaseFrom) <= LeaseTTL
+func (j *journalState) hasLease(now time.Time) bool {
+	return !j.leaseStartedAt.IsZero() && now.Sub(j.leaseStartedAt) <= LeaseTTL
 }
 
-func (j *journal) timeout() time.Duration {
-	if j.leaseFrom.IsZero() && !j.resumed {
+func (j *journalState) outageTimeout() time.Duration {
+	if j.leaseStartedAt.IsZero() && !j.resumed {
 		return firstWriteTimeout
 	}
-	return JournalTimeout
+	return JournalOutageTimeout
 }
 
-func (j *journal) isUnavailable(now time.Time) bool {
-	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.timeout()
+func (j *journalState) isUnavailable(now time.Time) bool {
+	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.outageTimeout()
 }
 
 // record saves the state when a write is due, and finishes an ended rollout once its state is saved.
-func (m *Machine) record(now time.Time) []Action {
+func (m *Machine) saveOrFinish(now time.Time) []Action {
 	j := &m.journal
-	if j.inFlight {
+	if j.saveInFlight {
 		return nil
 	}
 	// A rejection changed nothing, so its caller does not wait for the database.
@@ -81,14 +81,14 @@ func (m *Machine) record(now time.Time) []Action {
 	if !j.sentAt.IsZero() && now.Sub(j.sentAt) < delay {
 		return nil
 	}
-	j.inFlight, j.sentVersion, j.sentAt = true, j.version, now
+	j.saveInFlight, j.sentVersion, j.sentAt = true, j.version, now
 	return []Action{Save{State: m.State(), Changed: j.savedVersion < j.version}}
 }
 
 // Saved reports that a Save succeeded.
 func (m *Machine) Saved(s Signals) {
 	j := &m.journal
-	j.inFlight, j.savedVersion, j.leaseFrom = false, j.sentVersion, j.sentAt
+	j.saveInFlight, j.savedVersion, j.leaseStartedAt = false, j.sentVersion, j.sentAt
 	j.signals, j.polledAt = s, j.sentAt.Add(-s.PollAge)
 	j.failingSince, j.lastError = time.Time{}, ""
 	if s.Stop != "" {
@@ -100,7 +100,7 @@ func (m *Machine) Saved(s Signals) {
 // the rollout over discards its machine instead.
 func (m *Machine) SaveFailed(now time.Time, reason string) {
 	j := &m.journal
-	j.inFlight, j.lastError = false, reason
+	j.saveInFlight, j.lastError = false, reason
 	if j.failingSince.IsZero() {
 		j.failingSince = now
 	}

@@ -20,25 +20,25 @@ type Config struct {
 
 // Machine is one owner's view of a rollout. It is not safe for concurrent use.
 type Machine struct {
-	cfg   Config
-	state State
-	index map[string]int
+	cfg         Config
+	state       State
+	indexByName map[string]int
 	// work has one entry for each member of the state.
-	work []memberWork
+	runtime []memberRuntime
 	// rejected reports that a member failed before the dry run, which then does not start.
-	rejected bool
-	accepted bool
-	finished bool
-	journal  journal
-	gate     gate
+	failedBeforeDryRun bool
+	dryRunPassed       bool
+	finished           bool
+	journal            journalState
+	gate               waveGate
 }
 
 // memberWork is this owner's in-memory state for a member, which is not in the journal.
-type memberWork struct {
+type memberRuntime struct {
 	// busy reports that an action on the member is in flight.
 	busy bool
 	// passed reports that the member accepted the dry run.
-	passed bool
+	dryRunPassed bool
 	// resumed reports that an earlier owner marked the member as applying.
 	resumed bool
 	// mayBeInFlight reports that an earlier owner may still change the member.
@@ -51,30 +51,31 @@ type memberWork struct {
 // New returns the machine of a new rollout. Each member is Pending, or already Skipped or Failed.
 func New(now time.Time, cfg Config, members []Member) *Machine {
 	m := newMachine(now, cfg, State{Members: members, Outcome: Running})
-	m.journal.version, m.rejected = 1, m.state.Count(Failed) > 0
+	m.journal.version, m.failedBeforeDryRun = 1, m.state.Count(Failed) > 0
 	return m
 }
 
 // Resume returns a machine that continues from the state in the journal.
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	m := newMachine(now, cfg, state)
-	m.accepted, m.journal.resumed = true, true
+	m.dryRunPassed, m.journal.resumed = true, true
 	// An owner requests new plans only after it has waited for the owners before it.
 	replanned := cfg.PlannedWave > state.Started
 	for i, member := range m.state.Members {
-		m.work[i].resumed = member.Phase == Applying
-		m.work[i].mayBeInFlight = member.Phase == Applying || member.Phase == Failed && member.Changed && !replanned
+		m.runtime[i].resumed = member.Phase == Applying
+		m.runtime[i].mayBeInFlight = member.Phase == Applying || member.Phase == Failed && member.Changed && !replanned
 	}
 	return m
 }
 
 func newMachine(now time.Time, cfg Config, state State) *Machine {
 	m := &Machine{
-		cfg: cfg, state: state.Clone(), index: map[string]int{}, work: make([]memberWork, len(state.Members)),
-		gate: gate{createdAt: now},
+		cfg: cfg, state: state.Clone(), indexByName: map[string]int{}, runtime: make([]memberRuntime,
+			len(state.Members)),
+		gate: waveGate{createdAt: now},
 	}
 	for i, member := range state.Members {
-		m.index[member.Name] = i
+		m.indexByName[member.Name] = i
 	}
 	return m
 }
@@ -87,16 +88,16 @@ func (m *Machine) Next(now time.Time) (actions []Action) {
 	if m.finished {
 		return nil
 	}
-	if m.state.Outcome == Running && !m.accepted {
+	if m.state.Outcome == Running && !m.dryRunPassed {
 		actions = m.preflight()
 	}
-	if m.state.Outcome == Running && m.accepted {
+	if m.state.Outcome == Running && m.dryRunPassed {
 		actions = append(actions, m.advance(now)...)
 	}
-	if m.finished || m.state.Outcome == Running && !m.accepted {
+	if m.finished || m.state.Outcome == Running && !m.dryRunPassed {
 		return actions
 	}
-	return append(actions, m.record(now)...)
+	return append(actions, m.saveOrFinish(now)...)
 }
 
 // Stop starts no further change. The rollout ends when the changes in flight have ended.
@@ -109,62 +110,62 @@ func (m *Machine) Stop(reason string) {
 
 // DryRunEnded reports the result of a DryRun.
 func (m *Machine) DryRunEnded(member string, r Result) {
-	i := m.index[member]
-	m.work[i].busy = false
+	i := m.indexByName[member]
+	m.runtime[i].busy = false
 	switch r.Verdict {
 	case Success:
-		m.work[i].passed = true
+		m.runtime[i].dryRunPassed = true
 	case Skip:
-		m.set(i, Skipped, r.Problem)
+		m.setPhase(i, Skipped, r.Problem)
 	default:
-		m.set(i, Failed, r.Problem)
+		m.setPhase(i, Failed, r.Problem)
 	}
 }
 
 // ApplyEnded reports the result of an Apply.
 func (m *Machine) ApplyEnded(member string, r Result) {
-	i := m.index[member]
+	i := m.indexByName[member]
 	if r.Verdict == Defer {
-		m.work[i].busy = false
+		m.runtime[i].busy = false
 		return
 	}
-	m.work[i].busy, m.work[i].justApplied = false, true
-	m.work[i].mayBeInFlight = m.work[i].mayBeInFlight && r.Verdict != Success
+	m.runtime[i].busy, m.runtime[i].justApplied = false, true
+	m.runtime[i].mayBeInFlight = m.runtime[i].mayBeInFlight && r.Verdict != Success
 	switch {
 	case r.Verdict != Success:
-		m.state.Members[i].Changed = !r.Untouched || m.work[i].resumed
-		m.fail(i, r)
+		m.state.Members[i].Changed = !r.Untouched || m.runtime[i].resumed
+		m.failMember(i, r)
 	case m.healthTimeout(i) == 0:
-		m.set(i, Applied, Problem{})
+		m.setPhase(i, Applied, Problem{})
 	default:
-		m.set(i, Progressing, Problem{})
+		m.setPhase(i, Progressing, Problem{})
 	}
 }
 
 // CheckProgressed reports why a member is not healthy yet.
 func (m *Machine) CheckProgressed(member, reason string) {
 	if m.state.Outcome == Running {
-		m.set(m.index[member], Progressing, Problem{Reason: reason})
-		m.gate.verifyFrom = time.Time{}
+		m.setPhase(m.indexByName[member], Progressing, Problem{Reason: reason})
+		m.gate.minHealthyAt = time.Time{}
 	}
 }
 
 // CheckEnded reports the result of a Check.
 func (m *Machine) CheckEnded(now time.Time, member string, r Result) {
-	i := m.index[member]
-	m.work[i].busy = false
+	i := m.indexByName[member]
+	m.runtime[i].busy = false
 	switch {
 	case m.state.Outcome != Running:
 	case r.Verdict == Success:
-		m.work[i].healthyAt = now
-		m.set(i, Healthy, Problem{})
+		m.runtime[i].healthyAt = now
+		m.setPhase(i, Healthy, Problem{})
 	default:
-		m.fail(i, r)
+		m.failMember(i, r)
 	}
 }
 
-func (m *Machine) fail(i int, r Result) {
-	m.set(i, Failed, r.Problem)
+func (m *Machine) failMember(i int, r Result) {
+	m.setPhase(i, Failed, r.Problem)
 	switch {
 	case r.Verdict == Conflict:
 		m.Stop("a resource in the rollout was changed by someone else")
@@ -173,7 +174,7 @@ func (m *Machine) fail(i int, r Result) {
 	}
 }
 
-func (m *Machine) set(i int, phase Phase, problem Problem) {
+func (m *Machine) setPhase(i int, phase Phase, problem Problem) {
 	if member := &m.state.Members[i]; member.Phase != phase || member.Problem != problem {
 		member.Phase, member.Problem = phase, problem
 		m.journal.version++
@@ -181,16 +182,16 @@ func (m *Machine) set(i int, phase Phase, problem Problem) {
 }
 
 func (m *Machine) healthTimeout(i int) time.Duration {
-	if m.state.Members[i].Wave == m.gate.waves(m.state) {
+	if m.state.Members[i].Wave == m.gate.totalWaves(m.state) {
 		return m.cfg.LastWaveTimeout
 	}
 	return m.cfg.HealthTimeout
 }
 
 // inFlight returns the number of members in a phase that have an action in flight.
-func (m *Machine) inFlight(phase Phase) (n int) {
+func (m *Machine) countInFlight(phase Phase) (n int) {
 	for i, member := range m.state.Members {
-		if member.Phase == phase && m.work[i].busy {
+		if member.Phase == phase && m.runtime[i].busy {
 			n++
 		}
 	}
@@ -199,13 +200,14 @@ func (m *Machine) inFlight(phase Phase) (n int) {
 
 // preflight dry-runs every member, so that a rejection names all clusters that reject the change.
 func (m *Machine) preflight() (actions []Action) {
-	busy := m.inFlight(Pending)
+	busy := m.countInFlight(Pending)
 	var passed []string
 	for i, member := range m.state.Members {
-		switch w := &m.work[i]; {
-		case w.passed:
+		switch w := &m.runtime[i]; {
+		case w.dryRunPassed:
 			passed = append(passed, member.Name)
-		case member.Phase == Pending && !w.busy && busy < m.cfg.MaxConcurrent && !m.state.Stopping && !m.rejected:
+		case member.Phase == Pending && !w.busy && busy < m.cfg.MaxConcurrent && !m.state.Stopping &&
+			!m.failedBeforeDryRun:
 			w.busy = true
 			busy++
 			actions = append(actions, DryRun{Member: member.Name})
@@ -221,10 +223,10 @@ func (m *Machine) preflight() (actions []Action) {
 	default:
 		for wave, names := range m.cfg.Split(passed) {
 			for _, name := range names {
-				m.state.Members[m.index[name]].Wave = wave + 1
+				m.state.Members[m.indexByName[name]].Wave = wave + 1
 			}
 		}
-		m.accepted = true
+		m.dryRunPassed = true
 	}
 	return actions
 }
@@ -250,7 +252,7 @@ func (m *Machine) advance(now time.Time) []Action {
 	switch {
 	case !m.journal.hasLease(now):
 		// The rollout may have been superseded, and its state must not become the group's desired state then.
-	case m.awaitsPreviousOwner(now):
+	case m.mustWaitForPreviousOwner(now):
 	case m.state.Count(Healthy, Applied) == 0:
 		m.end(Stopped)
 	case m.state.Count(Failed, Skipped) > 0:
@@ -263,20 +265,20 @@ func (m *Machine) advance(now time.Time) []Action {
 
 // runWave applies the change to the members of the current wave and checks their health.
 func (m *Machine) runWave(now time.Time) (actions []Action) {
-	busy, mayApply := m.inFlight(Applying), false
+	busy, mayApply := m.countInFlight(Applying), false
 	free := m.cfg.MaxConcurrent - busy
 	if m.state.Count(Applying) > busy {
 		actions, mayApply = m.mayApply(now)
 	}
 	for i, member := range m.state.Members {
-		switch w := &m.work[i]; {
+		switch w := &m.runtime[i]; {
 		case w.busy:
 		case member.Phase == Applying && mayApply && free > 0:
 			w.busy = true
 			free--
 			actions = append(actions, Apply{Member: member.Name, Resumed: w.resumed})
 		case member.Phase == Progressing && m.healthTimeout(i) == 0:
-			m.set(i, Applied, Problem{})
+			m.setPhase(i, Applied, Problem{})
 		case member.Phase == Progressing:
 			actions = append(actions, Check{Member: member.Name, Timeout: m.healthTimeout(i), Verify: !w.justApplied})
 			w.busy, w.justApplied = true, false
@@ -287,15 +289,15 @@ func (m *Machine) runWave(now time.Time) (actions []Action) {
 
 // drain ends a stopping rollout once no change is in flight. A member is never left in the middle of its plan.
 func (m *Machine) drain(now time.Time) {
-	if m.inFlight(Applying) > 0 || m.awaitsPreviousOwner(now) {
+	if m.countInFlight(Applying) > 0 || m.mustWaitForPreviousOwner(now) {
 		return
 	}
 	started := 0
 	for i := range m.state.Members {
 		switch member := &m.state.Members[i]; {
 		case member.Phase != Applying:
-		case m.work[i].resumed:
-			m.set(i, Failed, Problem{Reason: "outcome unknown: the bridge stopped during the change"})
+		case m.runtime[i].resumed:
+			m.setPhase(i, Failed, Problem{Reason: "outcome unknown: the bridge stopped during the change"})
 		default:
 			member.Phase, member.Changed = Pending, false
 		}

@@ -37,18 +37,18 @@ func (s State) Error(detailed bool) string {
 	if s.Count(Skipped) == len(s.Members) {
 		phase = Skipped
 	}
-	return summary + s.list(phase, detailed)
+	return summary + s.formatMembers(phase, detailed)
 }
 
 // Warnings returns the messages about the members that were skipped or failed in a successful rollout.
 func (s State) Warnings(detailed bool) (warnings []string) {
 	if n := s.Count(Skipped); n > 0 {
 		warnings = append(warnings,
-			fmt.Sprintf("%d of %d clusters were skipped", n, len(s.Members))+s.list(Skipped, detailed))
+			fmt.Sprintf("%d of %d clusters were skipped", n, len(s.Members))+s.formatMembers(Skipped, detailed))
 	}
 	if n := s.Count(Failed); n > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d clusters failed, which maximumFailures allows", n,
-			len(s.Members))+s.list(Failed, detailed))
+			len(s.Members))+s.formatMembers(Failed, detailed))
 	}
 	return warnings
 }
@@ -78,7 +78,7 @@ func (s State) Progress() string {
 }
 
 // list returns a colon and one line for each member in a phase, or nothing if there is no such member.
-func (s State) list(phase Phase, detailed bool) string {
+func (s State) formatMembers(phase Phase, detailed bool) string {
 	var lines []string
 	for _, m := range s.Members {
 		reason := cmp.Or(m.Reason, "not healthy yet")
@@ -89,11 +89,11 @@ func (s State) list(phase Phase, detailed bool) string {
 			lines = append(lines, m.Name+": "+reason)
 		}
 	}
-	return List(lines)
+	return FormatList(lines)
 }
 
 // List returns a colon and the first lines, indented, or nothing if there are no lines.
-func List(lines []string) string {
+func FormatList(lines []string) string {
 	if len(lines) == 0 {
 		return ""
 	}

@@ -54,7 +54,7 @@ func TestStateProgress_DescribesCurrentWave(t *testing.T) {
 }
 
 func TestList_TruncatesLongLists(t *testing.T) {
-	got := List(slices.Repeat([]string{"x"}, maxListedMembers+3))
+	got := FormatList(slices.Repeat([]string{"x"}, maxListedMembers+3))
 	if strings.Count(got, "x") != maxListedMembers || !strings.HasSuffix(got, "\n  … and 3 more") {
 		t.Errorf("List = %q", got)
 	}

@@ -18,21 +18,21 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 	}{
 		{"skips a member that rejects the dry run", rulePreflight, func(o *owner) {
 			for i, member := range o.m.state.Members {
-				if !o.m.accepted && member.Phase == Failed {
+				if !o.m.dryRunPassed && member.Phase == Failed {
 					o.m.state.Members[i].Phase = Skipped
 				}
 			}
 		}},
 		{"does not wait for health", ruleWaves, func(o *owner) { o.m.cfg.HealthTimeout = 0 }},
 		{"does not check earlier waves again", ruleWaves, func(o *owner) {
-			for i := range o.m.work {
-				o.m.work[i].healthyAt = o.w.clock()
+			for i := range o.m.runtime {
+				o.m.runtime[i].healthyAt = o.w.clock()
 			}
 		}},
 		{"keeps outdated plans", rulePlans, func(o *owner) { o.m.gate.stalePlans = false }},
 		{"forgets that an apply is resumed", ruleAtMostOnce, func(o *owner) {
-			for i := range o.m.work {
-				o.m.work[i].resumed = false
+			for i := range o.m.runtime {
+				o.m.runtime[i].resumed = false
 			}
 		}},
 		{"tolerates any failure in the last wave", ruleSuccess, func(o *owner) {
@@ -48,8 +48,8 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 		}},
 		{"does not wait for an older rollout", ruleOrder, func(o *owner) { o.m.journal.signals.BlockedBy = "" }},
 		{"ends while the previous owner can change a member", ruleOrder, func(o *owner) {
-			for i := range o.m.work {
-				o.m.work[i].mayBeInFlight = false
+			for i := range o.m.runtime {
+				o.m.runtime[i].mayBeInFlight = false
 			}
 		}},
 		{"applies before the journal has the wave", ruleChanged, func(o *owner) { o.m.journal.requiredVersion = 0 }},

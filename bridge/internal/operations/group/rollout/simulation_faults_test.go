@@ -43,7 +43,7 @@ func allFaults() []fault {
 			w.after(w.randomDuration(time.Second), func() { restartAgents(w, r) })
 		}},
 		{"long database outage", 6, false, func(w *world, _ *request) {
-			w.databaseDownUntil, w.losesReplies = w.now+JournalTimeout+w.randomDuration(time.Minute), w.chance(30)
+			w.databaseDownUntil, w.losesReplies = w.now+JournalOutageTimeout+w.randomDuration(time.Minute), w.chance(30)
 		}},
 		{"cancel", 10, false, func(_ *world, r *request) { r.orcaDownUntil = episodeStart + episodeTimeout }},
 		{"abort", 20, false, func(w *world, r *request) { w.requestStop(r, abortReason) }},

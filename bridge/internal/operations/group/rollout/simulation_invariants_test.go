@@ -42,7 +42,7 @@ func (w *world) violate(r rule, format string, args ...any) {
 // checkApply runs when a machine starts to change a member.
 func (o *owner) checkApply(a Apply) {
 	w, r, members := o.w, o.r, o.m.state.Members
-	wave := members[o.m.index[a.Member]].Wave
+	wave := members[o.m.indexByName[a.Member]].Wave
 	for _, member := range members {
 		switch t := r.targets[member.Name]; {
 		case !t.passed && (!t.skipped || member.Name == a.Member):

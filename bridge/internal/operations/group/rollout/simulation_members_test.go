@@ -7,7 +7,7 @@ import "time"
 
 func failure(reason string) Result { return Result{Problem: Problem{Reason: reason}} }
 
-func untouchedResult(verdict Verdict, reason string) Result {
+func untouchedResult(verdict ResultCode, reason string) Result {
 	return Result{Problem: Problem{Reason: reason}, Verdict: verdict, Untouched: true}
 }
 
