@@ -9,8 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Describe returns the verb and target of an operation for display, without any payload. Manifests can be megabytes, so
-// the description is cached in the returned context, and code that runs the operation with that context reuses it.
+// Describe returns the verb and target of an operation for display, without any payload. Parsing large manifests is
+// slow, so Describe caches its result in the returned context. Later calls with that context reuse the result.
 func Describe(ctx context.Context, op *linkv1.Operation) (describedCtx context.Context, verb, target string) {
 	if d, ok := ctx.Value(descriptionKey{}).(*description); ok && d.op == op {
 		return ctx, d.verb, d.target

@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	// maxQueuedRows is the number of rows that can wait for the database. More rows would add no information about an
-	// outage.
+	// maxQueuedRows limits the history rows that wait to be written to the database.
 	maxQueuedRows = 4096
 	maxBatchRows  = 200
 	// batchDelay lets rows accumulate, so that a busy bridge sends few statements.
@@ -36,7 +35,7 @@ type HistoryStore interface {
 	PruneOperations(ctx context.Context, age time.Duration, limit int) (int, error)
 }
 
-// outcomeRunning is the outcome of an unfinished mutation. It remains in the history if the bridge dies.
+// outcomeRunning is the outcome of an unfinished mutation. The row keeps this outcome if the bridge crashes.
 const outcomeRunning = "running"
 
 // History writes a row for each operation with its user, verb, target, timings and outcome, but no payloads or secrets.
@@ -238,7 +237,7 @@ func (h *History) writeBatch(ctx context.Context, batch []queuedRow) error {
 	for _, e := range batch {
 		e.row.Age = time.Since(e.receivedAt)
 		if i, ok := indexByID[e.row.ID]; ok {
-			rows[i] = e.row // The operation started and finished within this batch.
+			rows[i] = e.row // Replace the start row, because the operation also finished within this batch.
 			continue
 		}
 		indexByID[e.row.ID] = len(rows)
@@ -282,8 +281,8 @@ func classifyOutcome(e operationRecord) (outcome, reason string) {
 	}
 }
 
-// joinWarnings returns the warnings of a successful operation. Clouddriver shows warnings only for failed operations,
-// so the history is the only place to find these.
+// joinWarnings returns the warnings of a successful operation as one string. They are stored in the history because
+// Clouddriver shows warnings only for failed operations.
 func joinWarnings(o *linkv1.Outcome) string {
 	list := make([]string, 0, len(o.GetWarnings()))
 	for _, w := range o.GetWarnings() {
@@ -302,9 +301,10 @@ func stateName(state linkv1.Outcome_State) string {
 	return strings.ToLower(strings.TrimPrefix(state.String(), "STATE_"))
 }
 
-// stripManifestExcerpt removes quoted payloads from an error message. API servers before Kubernetes 1.23 quote part of
-// a manifest that they cannot decode: "… error found in #10 byte of ...|…|..., bigger context ...|…|...". kubectl's
-// message for a failed patch starts with the patch, so only its end is kept.
+// stripManifestExcerpt removes quoted payloads from an error message. There are two main cases. API servers before
+// Kubernetes 1.23 quote part of a manifest that they cannot decode: "… error found in #10 byte of ...|…|..., bigger
+// context ...|…|...". kubectl's message for a failed patch starts with the patch, so only the end of that message is
+// kept.
 func stripManifestExcerpt(message string) string {
 	if end := strings.LastIndex(message, "\nfor: "); end >= 0 &&
 		strings.Contains(message[:end], "error when applying patch:") {

@@ -6,9 +6,9 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// rowQueue holds up to maxQueuedRows rows that wait for the database. Changes take precedence over reads: a change is
-// dropped only if the queue is full of changes. Changes keep their order, so that the row of a finished change always
-// replaces the row of its start.
+// historyQueue holds up to maxQueuedRows rows that wait to be written. Mutations take precedence over reads: a mutation
+// is dropped only if the queue is full of mutations. Mutations keep their order, so the row of a finished mutation
+// always replaces the row of its start.
 type historyQueue struct {
 	// ready is signaled while the queue has rows.
 	ready chan struct{}
@@ -38,7 +38,7 @@ func (q *historyQueue) push(e queuedRow) (dropped bool) {
 	return dropped
 }
 
-// fill moves rows to batch, changes first, until batch has maxBatchRows rows or the queue is empty.
+// fillBatch moves rows to batch, mutations first, until batch has maxBatchRows rows or the queue is empty.
 func (q *historyQueue) fillBatch(batch []queuedRow) []queuedRow {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -59,7 +59,7 @@ func (q *historyQueue) len() int {
 	return len(q.mutations) + len(q.reads)
 }
 
-// dropFirst removes the first n rows and releases what they reference.
+// dropFirst removes the first n rows. It zeroes them, so that their contents can be garbage collected.
 func dropFirst(rows []queuedRow, n int) []queuedRow {
 	clear(rows[:n])
 	return rows[n:]

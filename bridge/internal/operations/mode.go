@@ -90,7 +90,7 @@ func (m *Modes) Run(ctx context.Context) error {
 	return pollUntilDone(ctx, m.Refresh, "operation modes", m.log)
 }
 
-// poll calls refresh every pollInterval until ctx is done.
+// pollUntilDone calls refresh every pollInterval until ctx is done. It logs only the first of consecutive failures.
 func pollUntilDone(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()

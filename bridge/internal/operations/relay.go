@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxRelayOutputBytes limits the output buffered for a peer bridge. Unless the peer is stuck, it reads as fast as
-	// it grants flow control credit.
+	// maxRelayOutputBytes limits the output buffered for a peer bridge. Only a stuck peer reaches the limit, because
+	// the agent sends no more output than the peer has granted flow control credit for.
 	maxRelayOutputBytes = 64 << 20
 	// maxRelayFrames limits the frames from peer bridges that are queued for one agent.
 	maxRelayFrames = 4096
@@ -43,8 +43,8 @@ type Relay struct {
 	closeErr       error
 }
 
-// RelayUp is a message for the peer bridge: either a frame from the agent, or the ID of an operation whose Start was
-// not forwarded.
+// RelayMessage is a message for the peer bridge: either a frame from the agent, or the ID of an operation whose Start
+// was not forwarded.
 type RelayMessage struct {
 	Frame      *linkv1.OperationUp
 	ReturnedID string
@@ -83,20 +83,21 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	case len(s.relayedFrameQueue) >= maxRelayFrames:
 		return ErrSlowPeer
 	case start != nil && s.draining:
-		// The peer retries with the same ID wherever the agent reconnects. The peer's running operations continue.
+		// Return the operation, because the session is draining. The peer retries it with the same ID after the agent
+		// reconnects. The relay stays open for operations that are already running.
 		rl.pushLocked(RelayMessage{ReturnedID: id})
 		return nil
 	case start != nil:
 		if !r.tracker.Serves(s.sessionID, start.GetAccount()) {
-			// The agent no longer serves the account, or does not serve it yet. Only its ledger can determine whether
-			// the operation already started, and the ledger needs only the ID.
+			// The agent does not currently serve the account, so forward only the ID. The agent cannot run the
+			// operation, but its ledger can still report whether the operation started earlier.
 			start.Operation = nil
 		}
 		s.relayedOps[id] = &relayedOperation{relay: rl,
 			expiresAt: time.Now().Add(time.Duration(start.GetDeadlineMs())*time.Millisecond + relayRetention)}
 	case frame.GetReceived() != nil:
 		if s.relayedOps[id] == nil {
-			return nil // The operation was rejected here and never reached the agent.
+			return nil // Drop the acknowledgment, because this bridge never forwarded the operation to the agent.
 		}
 		delete(s.relayedOps, id)
 	}

@@ -25,12 +25,14 @@ import (
 const (
 	// defaultTimeout applies to callers without a deadline. It is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultTimeout = 10 * time.Minute
-	// readWaitPeriod is how long after an agent disconnects reads still wait for it. After that they fail immediately,
-	// so that polling pages do not each wait for a cluster that is known to be offline.
+	// recentDisconnectPeriod is how long after an agent disconnects a read still waits for the agent. Later reads fail
+	// immediately, so that UI pages that poll are not slowed down by a cluster that is offline.
 	recentDisconnectPeriod = time.Minute
 	// resultGracePeriod is how long an agent can still report the result of a canceled or expired operation
-	// (link.OperationsConfig). cancelTimeout is how long a caller waits after its context is done. It is longer, so
-	// that the result comes from the tracker, which records which agent had the operation and when.
+	// (link.OperationsConfig).
+	//
+	// cancelResultTimeout is how long Run waits for a result after its context is done. It exceeds resultGracePeriod,
+	// so that the tracker finishes the operation first and reports which agent had it and when.
 	resultGracePeriod   = 5 * time.Second
 	cancelResultTimeout = resultGracePeriod + 3*time.Second
 	// peerLookupInterval is how often the sessions of an account in Distributed mode are looked up on other bridges.
@@ -51,11 +53,13 @@ type operationRecord struct {
 	agentName     string
 	outcome       *linkv1.Outcome
 	err           error
-	// These are the times at which the operation was received and sent to an agent, its result arrived, and the caller
-	// got the response. A zero time means that the step did not happen.
+	// receivedAt is when the bridge received the operation, and sentAt is when it was sent to an agent. resultAt is
+	// when the result arrived, and respondedAt is when the caller got the response. A zero time means that the step did
+	// not happen.
 	receivedAt, sentAt, resultAt, respondedAt time.Time
 	ctx                                       context.Context
-	// mayTouchSecret reports whether the cluster's messages must be redacted. If it is nil, they must.
+	// mayTouchSecret reports whether the operation may involve a Secret, in which case the cluster's messages are
+	// redacted. A nil function counts as true.
 	mayTouchSecret func() bool
 }
 
@@ -85,8 +89,8 @@ type Router struct {
 	tracker *link.Operations
 	calls   map[string]*pendingCall
 	streams map[string]*Stream
-	// lastLookup records when each account's sessions on other bridges were last looked up. pendingLookups holds the
-	// accounts that are due for a lookup.
+	// lastPeerLookup records when each account's sessions on other bridges were last looked up. pendingPeerLookups
+	// holds the accounts that are due for a lookup.
 	lastPeerLookup     map[string]time.Time
 	pendingPeerLookups map[string]bool
 }
@@ -201,7 +205,7 @@ const maxOperationBytes = limits.OperationBytes
 // operation was canceled).
 func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
-	// A group dry-runs a change on all members before applying it, and must detect a freeze at that point.
+	// Reject dry runs too, so that a group detects a frozen member before it changes any member.
 	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil) {
 		if err := r.cfg.CheckFreeze(account); err != nil {
 			r.recordRejection(operationRecord{account: account, mutation: mutation, err: err, ctx: ctx}, op)
@@ -248,7 +252,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	if err != nil {
 		return nil, &overloadedError{err}
 	}
-	record.setDescription(op) // This overlaps with the agent running the operation.
+	record.setDescription(op) // Describe op after submitting it, so that parsing does not delay the agent.
 	if mutation {
 		r.cfg.History.recordStart(record)
 	}

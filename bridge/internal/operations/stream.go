@@ -56,7 +56,7 @@ func (s *Stream) Next() *linkv1.OperationDown {
 		}
 	}
 	if frame := s.router.tracker.Next(time.Now(), s.sessionID); frame != nil {
-		// The name is recorded now, because the session may be gone when the operation ends.
+		// Record the agent's name now, because the session may be gone when the operation ends.
 		if c := s.router.calls[frame.GetId()]; c != nil && frame.GetStart() != nil {
 			c.agentName = s.AgentName
 		}
@@ -115,8 +115,8 @@ func (r *Router) CloseStream(session string) {
 	})
 }
 
-// HandleReturned records that a peer bridge did not forward an operation's Start, and that its session accepts no new
-// operations.
+// HandleReturned handles an operation that a peer bridge returned without forwarding its Start frame. It also records
+// that the relayed session accepts no new operations.
 func (s *Stream) HandleReturned(id string) {
 	s.router.updateTracker(func(now time.Time) { s.router.tracker.Returned(now, s.sessionID, id) })
 }

@@ -15,15 +15,16 @@ type Runner interface {
 		error)
 }
 
-// ReadScope describes whose state a planning read on a group returns.
+// ReadScope describes which members a planning read applies to. A planning read is a read that Clouddriver runs on a
+// group while it plans an operation.
 type ReadScope int
 
 // The scopes of a planning read.
 const (
-	// MemberRead is served by the member that the plan is for.
+	// MemberRead means that the read ran on the member that is being planned.
 	MemberRead ReadScope = iota
-	// SharedRead has the same result for all members.
+	// SharedRead means that the result is merged from all members and is the same for every plan.
 	SharedRead
-	// NeedsMember was not run, because the plan is not for one member.
+	// NeedsMember means that the read did not run, because it needs a specific member and the plan names none.
 	NeedsMember
 )

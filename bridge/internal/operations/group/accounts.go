@@ -37,7 +37,8 @@ type Options struct {
 	// Accounts provides the ordinary accounts, and Runner runs operations on them.
 	Accounts call.Accounts
 	Runner   call.Runner
-	// Specs returns the current groups. When they change, the caller must make Accounts signal a change.
+	// Specs returns the specs of all groups. When the specs change, the caller must signal the channel of
+	// Accounts.Changed, because Groups has no channel of its own.
 	Specs   func() []groupspec.Spec
 	Breaker *CircuitBreaker
 	// DescribeFreeze describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It
@@ -108,7 +109,7 @@ func (g *Groups) States() (states []State) {
 	for _, r := range specs {
 		_, problem := groupAccount(&r, all)
 		if !complete {
-			problem = "" // Accounts that are not loaded yet may be members.
+			problem = "" // Report no problem yet, because accounts that are still loading may be members.
 		}
 		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(accountNames(membersOf(&r, all))),
 			Problem: problem})
@@ -144,7 +145,7 @@ func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
 	return g.Accounts.Find(ctx, name)
 }
 
-// HoldNew implements call.Accounts. Groups have no rows.
+// HoldNew implements call.Accounts. It only delegates, because groups have no rows in the cache.
 func (g *Groups) HoldNew(ctx context.Context, held func(deleting []call.Account) error) error {
 	return g.Accounts.HoldNew(ctx, held)
 }
@@ -229,7 +230,8 @@ func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
 	})
 }
 
-// mergeFacts returns the union of the members' allowed namespaces and of their custom resources.
+// mergeClusterInfo returns the cluster information of a group. It contains every allowed namespace and every custom
+// resource that any member has.
 func mergeClusterInfo(members []call.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {

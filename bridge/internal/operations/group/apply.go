@@ -28,7 +28,8 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 	if p.hasFailed() {
 		return rollout.Result{Problem: p.problem, Untouched: true}
 	}
-	// The member's restrictions may have changed since the dry run.
+	// Validate the scope again, because the member's namespace and kind restrictions may have changed since the dry
+	// run.
 	if err := e.g.validateScope(ctx, member, p.Plan); err != nil {
 		return rollout.Result{Problem: problemf("%s", err), Untouched: true}
 	}
@@ -86,8 +87,9 @@ func (a *memberResult) changedNothing(step plan.Step) bool {
 	return a.isDisconnected() || errors.As(a.err, &frozen) || rejected && step.Ref.Name != ""
 }
 
-// recheck reads the objects again just before they are changed. A user may have deployed directly to the member since
-// the dry run, and the rollout must not overwrite that newer change.
+// checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
+// someone else has changed them. A user may have deployed directly to the member since the dry run, and the rollout
+// must not overwrite that newer change.
 func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.Apply,
 	detail *memberDetail) rollout.Result {
 	e.mu.Lock()
@@ -106,10 +108,11 @@ func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.App
 		current := live.Fingerprint()
 		unchanged := t.Before.Content == current.Content || t.Expected != nil && t.Expected.Content == current.Content
 		if t.Expected == nil && step.Manifest != nil && live != nil {
-			// The dry run returned no object, and another rollout may have applied the same manifest since.
+			// The dry run returned no expected object, so compare with the manifest. Another rollout may have applied
+			// the same manifest since the dry run.
 			unchanged = unchanged || live.HasContent(step.Manifest)
 		}
-		// After a restart, a difference may be this rollout's own change.
+		// In a resumed rollout, the difference may be a change that the previous owner made.
 		maybeOwnChange := a.Resumed && (t.Expected == nil || step.Recreate)
 		switch {
 		case hasVersionCollision(step, live):
@@ -125,14 +128,16 @@ func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.App
 	return rollout.Result{Verdict: rollout.Success}
 }
 
-// runStep sends step i to a member. The same attempt always has the same operation ID.
+// runStep sends step i to a member. The operation ID is derived from the rollout, the member, the step and attempt, so
+// the agent recognizes a step that is sent twice.
 func (e *execution) runStep(ctx context.Context, member string, i int, attempt string) memberResult {
 	op := e.plans[member].Steps[i].Op
 	if i > 0 {
 		attempt += fmt.Sprint("step", i)
 	}
 	a := e.runOp(ctx, member, op, attempt)
-	if op.GetReplace() != nil && a.failedWith("NotFound") { // Clouddriver then creates the object.
+	// Like Clouddriver, create the object if there is nothing to replace.
+	if op.GetReplace() != nil && a.failedWith("NotFound") {
 		return e.runOp(ctx, member, plan.AsCreate(op), attempt+"create")
 	}
 	return a
@@ -147,7 +152,8 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 		if e.takenOver.Load() {
 			return memberResult{member: member, err: errTakenOver}
 		}
-		// The ID is a duplicate while the previous owner, in this process, still waits for the operation.
+		// Retry on link.ErrDuplicate. It means that the rollout's previous owner runs in this process and is still
+		// waiting for the operation with this ID.
 		a := e.g.runOnMember(ctx, member, op, true)
 		if !errors.Is(a.err, link.ErrDuplicate) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return a
@@ -155,7 +161,7 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 	}
 }
 
-// isTracked reports whether the rollout records the state of a step's object after the change.
+// needsFingerprint reports whether the rollout records the fingerprint of a step's object after the change.
 func needsFingerprint(step plan.Step) bool {
 	return !step.Traffic && step.Op.GetDelete() == nil &&
 		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
@@ -169,7 +175,7 @@ func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detai
 		return successResult(result.member)
 	}
 	live, err := result.decodeObject()
-	if err != nil { // Only apply, create and replace print the object.
+	if err != nil { // Read the object, because only apply, create and replace print it.
 		var a memberResult
 		if live, a = e.g.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
 			return a

@@ -18,8 +18,8 @@ const ledgerTTL = 9 * time.Minute
 
 var errUnknownOutcome = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
 
-// awaitLedger waits for the agent process that served a member when its wave started. It reports whether that process
-// is connected and its ledger still lists the steps that it ran.
+// awaitLedger waits for the agent process that served a member when the member's wave started. It reports whether that
+// process is connected and its ledger (its record of recent operation IDs) still covers the wave.
 func (e *execution) awaitLedger(ctx context.Context, member string, detail *memberDetail) bool {
 	if len(detail.Processes) != 1 { // With several replicas, it is unknown which replica received the step.
 		return false
@@ -37,7 +37,7 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	hasLedger bool) memberResult {
 	step, ran := e.plans[member].Steps[i], false
 	if hasLedger {
-		// The agent runs the step only if it has never seen the ID.
+		// Send the step again with its original ID. The agent runs the step only if its ledger does not have that ID.
 		a := e.runStep(ctx, member, i, "")
 		switch a.outcome.GetState() {
 		case linkv1.Outcome_STATE_RESULT_LOST:
@@ -49,7 +49,8 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	}
 	repeat := func() memberResult { return e.runStep(ctx, member, i, e.row.Owner) }
 	if step.Traffic {
-		// Adding a label is idempotent, and removing an already removed label fails as Invalid.
+		// A traffic patch is safe to repeat. Adding a label is idempotent. Removing a label that is already gone fails
+		// as Invalid, which counts as a success.
 		if a := repeat(); !a.failedWith("Invalid") {
 			return a
 		}
@@ -64,9 +65,9 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	case !a.ok():
 		return a
 	case step.Manifest != nil && live != nil && (step.Op.GetCreate() != nil || ran) && live.HasContent(step.Manifest):
-		return a // The output is the live object.
+		return a // The step has already taken effect, so return the live object as its output.
 	case step.Manifest != nil && step.Ref.RunsOnce() && live == nil && ran:
-		// It may have completed and been deleted.
+		// Do not create the Job or Pod again, because it may have completed and been deleted.
 	case step.Manifest != nil:
 		return repeat()
 	case step.Op.GetDelete() != nil && (live == nil || before != nil && before.UID != current.UID):

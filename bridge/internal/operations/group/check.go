@@ -15,31 +15,34 @@ import (
 // This file runs the Check action: it waits until one member is healthy.
 
 const (
-	// watchTimeout is how long an agent watches an object for one read. The read occupies one of the agent's slots.
+	// watchTimeout is how long an agent waits for an object to change before it responds to a read. It is short,
+	// because the read counts toward the agent's limit of concurrent operations.
 	watchTimeout = 5 * time.Second
-	// minJobTimeout is how long a Job may run, however short the group's timeout is. It is Orca's limit for a task.
+	// minJobTimeout is the minimum time that a Job may run, even if the group's timeout is shorter. It matches Orca's
+	// timeout for a task.
 	minJobTimeout = time.Hour
 )
 
-// checker waits until one member is healthy with the rollout's change.
+// healthChecker waits until one member has the rollout's change and is healthy.
 type healthChecker struct {
 	*execution
 
 	memberName string
 	detail     *memberDetail
-	// steps has the last step for each object.
+	// steps contains one step for each object: the last step of the plan that changes the object.
 	steps          []plan.Step
 	reportProgress func(reason string)
 }
 
-// observation is the state of one object. Its result is nil while the object is progressing.
+// objectStatus is the health of one object at the time it was read. Its result is nil while the object is progressing.
 type objectStatus struct {
 	result *rollout.Result
-	// reason and version describe a progressing object. version is empty if the object could not be read.
+	// reason and resourceVersion are set only for a progressing object. resourceVersion is empty if the object could
+	// not be read.
 	reason, resourceVersion string
 }
 
-// check waits until every workload in a member is healthy and every object still has the rollout's change.
+// waitUntilHealthy waits until every workload in a member is healthy and every object still has the rollout's change.
 func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.Check, report func(reason string)) rollout.Result {
 	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member), reportProgress: report}
 	defer e.setMemberDetail(a.Member, c.detail)
@@ -69,7 +72,7 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.Check, repor
 		if o.result != nil {
 			return *o.result
 		}
-		// Watch this object for a while, and then inspect all objects again.
+		// Watch the progressing object for up to watchTimeout, and then read all objects again.
 		for until := time.Now().Add(watchTimeout); o.result == nil && ctx.Err() == nil; {
 			if o.reason != reason {
 				reason = o.reason
@@ -87,8 +90,8 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.Check, repor
 	return rollout.Result{Problem: rollout.Problem{Reason: "not healthy after " + timeout.String() + ": " + reason}}
 }
 
-// inspect reads the workloads, and with verify all other objects too. It returns the first failure, or else the first
-// object that is progressing, or else a success.
+// observeAll reads the status of the workloads. If verify is true, it also reads all other objects. It returns the
+// first failed object, or else the first progressing object, or else a success.
 func (c *healthChecker) observeAll(ctx context.Context, verify bool) (step plan.Step, worst objectStatus) {
 	worst.result = &rollout.Result{Verdict: rollout.Success}
 	for _, s := range c.steps {
@@ -105,12 +108,13 @@ func (c *healthChecker) observeAll(ctx context.Context, verify bool) (step plan.
 	return step, worst
 }
 
-// awaitChange returns the next state of an object.
+// awaitChange waits briefly for an object to change, and returns the object's latest status.
 func (c *healthChecker) awaitChange(ctx context.Context, step plan.Step, last objectStatus) objectStatus {
 	start := time.Now()
 	o := c.observe(ctx, step, last.resourceVersion)
 	if o.result == nil && (o.resourceVersion == last.resourceVersion || o.resourceVersion == "") {
-		// The agent is disconnected, or it is too old to watch.
+		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected or too old to support
+		// watching.
 		_ = backoff.Sleep(ctx, retryInterval-time.Since(start)) // The caller checks ctx.
 	}
 	return o
@@ -124,14 +128,15 @@ func (c *healthChecker) observe(ctx context.Context, step plan.Step, afterVersio
 	}
 	live, a := c.g.getObject(ctx, c.memberName, t.Ref, afterVersion)
 	if !a.ok() {
-		// The agent ends a read at the deadline, possibly just before ctx ends. That must not replace the real reason.
+		// Near the deadline, wait for ctx to end. The agent can abort the read slightly earlier, and that error must
+		// not replace the reason why the object is unhealthy.
 		if deadline, _ := ctx.Deadline(); time.Until(deadline) < retryInterval {
 			<-ctx.Done()
 		}
 		return objectStatus{reason: t.Ref.String() + ": " + a.problem(nil, step.Secret).Reason}
 	}
 	current := live.Fingerprint()
-	if t.After == nil { // Release 0.2.0 applied the change and kept no fingerprint.
+	if t.After == nil { // Use the current fingerprint. Release 0.2.0 applied the change and stored none.
 		t.After = &current
 		c.detail.Objects[key] = t
 	}
@@ -146,7 +151,7 @@ func (c *healthChecker) observe(ctx context.Context, step plan.Step, afterVersio
 	case !t.After.Matches(current):
 		return finalResult(rollout.Conflict, "%s no longer has this change", t.Ref)
 	case current.Replicas < t.After.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
-		// Without its pods, a broken workload looks healthy.
+		// Treat a scale-down as a conflict, because a broken workload looks healthy once its pods are gone.
 		return finalResult(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
 	case step.Op.GetRolloutPause() != nil:
 		return finalResult(rollout.Success, "")

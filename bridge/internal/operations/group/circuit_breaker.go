@@ -27,9 +27,9 @@ type CircuitBreakerStore interface {
 	ResetCircuitBreaker(ctx context.Context, actor string) error
 }
 
-// CircuitBreaker blocks changes to all groups while changes from any source are failing in too many accounts, because
-// the same cause is likely to affect the next cluster. While the database is unavailable, the breaker keeps its last
-// state.
+// CircuitBreaker blocks changes to all groups while recent changes have failed in too many accounts, because the same
+// cause is likely to affect the next cluster. All changes count, including those made outside a group. While the
+// database is unavailable, the breaker keeps its last state.
 type CircuitBreaker struct {
 	store CircuitBreakerStore
 	// maxFailurePercent returns the percentage of recently changed accounts that may fail. Zero disables the breaker.
@@ -84,7 +84,7 @@ func (b *CircuitBreaker) Problem() string {
 	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failingAccounts, b.changedAccounts, failureWindow)
 }
 
-// check is like Problem, but refreshes the failure counts first.
+// refreshedProblem is like Problem, but refreshes the failure counts first.
 func (b *CircuitBreaker) refreshedProblem(ctx context.Context) string {
 	b.refresh(ctx, failureCountTTL)
 	return b.Problem()

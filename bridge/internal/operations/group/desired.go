@@ -15,13 +15,15 @@ import (
 )
 
 const (
-	// desiredStateTTL is how long an object stays in the desired state without a deploy.
+	// desiredStateTTL is how long an object stays in the desired state after its last deploy.
 	desiredStateTTL = 90 * 24 * time.Hour
-	// maxKeyLength is the width of the table's column. A name has at most 253 characters and a namespace 63.
+	// maxObjectKeyLength is the width of the database column that stores an object's key. A name has at most 253
+	// characters, and a namespace has at most 63.
 	maxObjectKeyLength = 400
 )
 
-// DesiredStateStore keeps the last deployed manifest of each object of a group, for Sync (store.Store).
+// DesiredStateStore stores the last deployed manifest of each object of a group, which Sync applies. It is implemented
+// by store.Store.
 type DesiredStateStore interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
 	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
@@ -36,8 +38,9 @@ func desiredStateEncryptionContext(group, object string) string {
 	return store.GroupObjectSecretPrefix + group + "/" + object
 }
 
-// updateDesiredState runs before a state is saved, so a rollout does not start or succeed until it has. It can be
-// repeated.
+// updateDesiredState marks the rollout's objects as outdated when the first wave starts, and stores their new manifests
+// when the rollout succeeds. It runs before each journal write, so a rollout cannot start or succeed until the desired
+// state is updated. It is idempotent.
 func (e *execution) updateDesiredState(ctx context.Context, state rollout.State) error {
 	if e.isSync || state.Started == 0 {
 		return nil
@@ -60,8 +63,8 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	if !state.Outcome.Succeeded() {
 		return nil
 	}
-	// The heartbeat keeps a newer rollout waiting. If a newer rollout has already requested a stop, its desired state
-	// takes precedence.
+	// Write a heartbeat first, so that a newer rollout keeps waiting for this rollout. If a newer rollout has already
+	// requested a stop, store nothing, because its desired state takes precedence.
 	if err := e.writeJournal(ctx, rollout.Save{}); err != nil {
 		return err
 	}
@@ -75,7 +78,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err error) {
 	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
 		steps[0].Op.GetRolloutResume() != nil) {
-		return nil // The manifest still describes the workload.
+		return nil // A restart, pause or resume leaves the stored manifest valid.
 	}
 	wasCurrent := false
 	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
@@ -86,7 +89,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 	keys := map[string]bool{}
 	for key := range e.claims() {
 		keys[key] = true
-		// The object may have been deployed from a manifest without a namespace.
+		// Also mark the key without a namespace, because the stored manifest may not have specified a namespace.
 		if parts := strings.SplitN(key, "/", 3); len(parts) == 3 {
 			keys[parts[0]+"//"+parts[2]] = true
 		}
@@ -102,7 +105,8 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 	return nil
 }
 
-// storeDesired records the result of a successful rollout. An object that was patched or rolled back stays outdated.
+// storeDesiredState writes the changes of a successful rollout to the desired state. An object that was patched or
+// rolled back stays outdated.
 func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) error {
 	e.mu.Lock()
 	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.WasCurrent
@@ -128,7 +132,8 @@ func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) er
 	return nil
 }
 
-// storeManifest stores a step's operation. It is encrypted, because it may hold a Secret.
+// storeManifest stores a step's operation in the desired state. The operation is encrypted, because it may contain a
+// Secret.
 func (e *execution) storeManifest(ctx context.Context, key string, step plan.Step) error {
 	op := proto.CloneOf(step.Op)
 	op.Caller = nil

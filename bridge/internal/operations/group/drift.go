@@ -14,18 +14,18 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// driftCheck compares a group's desired state with its members.
+// driftDetector compares a group's desired state with the objects in its members.
 //
-// The stored state alone does not prove that it is current: the database may have been restored, or the object may have
-// been changed or deleted through other accounts. A sync therefore applies an object only if at least one member runs
-// it now, and at least as many members run it as run other versions.
+// The desired state may be out of date: the database may have been restored, or an object may have been changed or
+// deleted through other accounts. A sync therefore applies a stored manifest only under two conditions. At least one
+// member must run that manifest now, and the members that run other versions must not outnumber those that run it.
 type driftDetector struct {
 	g *Groups
-	// objects are in the order in which they can be applied.
+	// objects lists the desired objects in the order in which they can be applied.
 	objects      []*desiredObject
 	outdatedKeys []string
 
-	mu sync.Mutex // guards desiredObject.live
+	mu sync.Mutex // guards desiredObject.stateByMember
 }
 
 // desiredObject is one object of the desired state.
@@ -38,9 +38,10 @@ type desiredObject struct {
 	stateByMember map[string]memberObjectState
 }
 
-// liveState is the state of a desired object in one member.
+// memberObjectState is the state of a desired object in one member.
 type memberObjectState struct {
-	// current reports that the manifest was the last one applied, and drifted that the object was changed since.
+	// hasDesiredManifest is true if the desired manifest is the last one applied to the object. drifted is true if the
+	// object was modified after that apply.
 	hasDesiredManifest, drifted bool
 	missing                     bool
 	contentHash                 string
@@ -94,14 +95,15 @@ func (s *driftDetector) loadDesiredState(ctx context.Context, group string) erro
 		switch {
 		case err != nil:
 			return fmt.Errorf("resource %s: %w", row.Object, err)
-		case o.step.Ref.RunsOnce(): // Release 0.2.0 stored Jobs and Pods.
+		case o.step.Ref.RunsOnce(): // Ignore Jobs and Pods, which release 0.2.0 stored.
 		case row.UntrackedChanges > 0:
 			s.outdatedKeys = append(s.outdatedKeys, row.Object)
 		default:
 			s.objects = append(s.objects, o)
 		}
 	}
-	// The rows are in the order of their last deploy, in which a namespace can follow its contents.
+	// Move namespaces and CRDs to the front. The rows are sorted by their last deploy, so a namespace can come after
+	// the objects in it.
 	rank := func(o *desiredObject) int {
 		if o.step.Ref.Is("namespace", "customResourceDefinition") {
 			return 0
@@ -134,7 +136,8 @@ func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject)
 	}, nil
 }
 
-// read reads objects in one member. It stops at a disconnected agent.
+// readObjects reads the objects in one member and records their states. It stops early if the member's agent is
+// disconnected.
 func (s *driftDetector) readObjects(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		var state memberObjectState
@@ -155,8 +158,8 @@ func (s *driftDetector) readObjects(ctx context.Context, member string, objects 
 	}
 }
 
-// detectDrift finds the objects that were changed without an apply, such as by a rollback. A dry run of the manifest
-// would change them back.
+// detectDrift marks the objects that were modified without an apply, for example by a rollback. It dry-runs the desired
+// manifest and compares the result with the object in the cluster.
 func (s *driftDetector) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		s.mu.Lock()
@@ -168,7 +171,8 @@ func (s *driftDetector) detectDrift(ctx context.Context, member string, objects 
 		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
 		a := s.g.runOnMember(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
 		cancel()
-		// For a member that is frozen, or whose webhooks reject dry runs, only the last applied manifest is compared.
+		// Ignore a failed dry run, which occurs if the member is frozen or its webhooks reject dry runs. The last
+		// applied manifest alone then determines whether the object is in sync.
 		if expected, err := a.decodeObject(); a.ok() && err == nil &&
 			expected.Fingerprint().Content != state.contentHash {
 			state.drifted = true
@@ -192,7 +196,8 @@ func (o *desiredObject) countMembers(matches func(memberObjectState) bool) (n in
 	return n
 }
 
-// keepsCapacity reports whether each member keeps its own number of replicas.
+// usesSourceCapacity reports whether the manifest has Spinnaker's use-source-capacity strategy, with which each member
+// keeps its own number of replicas.
 func (o *desiredObject) usesSourceCapacity() bool {
 	return o.step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
 		o.step.Ref.Is("deployment", "replicaSet", "statefulSet")

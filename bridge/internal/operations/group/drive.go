@@ -14,20 +14,21 @@ import (
 const (
 	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
 	deadlineMargin = 5 * time.Second
-	// suspendTimeout is how long changes in flight may take to end when an execution gives up its rollout.
+	// suspendTimeout is how long a suspended rollout waits for its applies and saves to finish.
 	suspendTimeout = 10 * time.Second
-	// A changed progress line is reported at most once per minProgressInterval. An unchanged one is repeated after
-	// maxProgressInterval, because Orca can restart a task whose log is silent for five minutes.
+	// minProgressInterval is the minimum time between two progress lines of one wave. maxProgressInterval is when an
+	// unchanged line is repeated, because Orca can restart a task whose log is silent for five minutes.
 	minProgressInterval, maxProgressInterval = 5 * time.Second, time.Minute
 )
 
-// driver runs the actions of a machine. Only the goroutine of drive accesses the machine; actions run in separate
-// goroutines and send their results back as events.
+// driver runs the actions of a rollout.Machine. Only the goroutine of runStateMachine accesses the machine. Actions run
+// in separate goroutines and send their results back as events.
 type driver struct {
 	*execution
 
 	machine *rollout.Machine
-	// workCtx outlives the caller's context, because canceling a change in flight would make its result unknown.
+	// workCtx is the context of running actions. It outlives the caller's context, because canceling a change in flight
+	// would make its result unknown.
 	workCtx          context.Context
 	events           chan func()
 	actionGoroutines sync.WaitGroup
@@ -40,7 +41,8 @@ type driver struct {
 	lastProgressAt   time.Time
 }
 
-// drive runs a machine until the rollout ends or needs new plans. It returns an error if the rollout can be resumed.
+// runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
+// can be resumed.
 func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	d := &driver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}

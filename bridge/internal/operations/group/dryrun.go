@@ -58,8 +58,8 @@ func (e *execution) skipIfDisconnected(r rollout.Result, disconnected bool) roll
 	return r
 }
 
-// needsBaseline reports whether a step's object is read before it changes. That costs two reads for each member, so
-// it is limited to the objects for which a decision depends on it.
+// needsBaseline reports whether a step's object must be read before the change, to record its original fingerprint. A
+// baseline costs two reads for each member, so it is recorded only where the rollout uses it.
 func needsBaseline(step plan.Step) bool {
 	if step.Traffic || step.Op.GetDelete() != nil && !step.Recreate {
 		return false
@@ -92,8 +92,9 @@ func (e *execution) recordBaseline(ctx context.Context, member string, step plan
 	return rollout.Result{Verdict: rollout.Success}, true
 }
 
-// inheritFromPreviousAttempt returns the object as the previous attempt left it, if that attempt applied step to the
-// member and the object has not changed since. It returns an error if that cannot be determined.
+// inheritFromPreviousAttempt checks whether the rollout that is being retried has already applied step to the member.
+// If so, and if the object has not changed since, it returns that rollout's record of the object. It returns an error
+// if it cannot determine whether the step was applied.
 func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
 	found bool, err error) {
 	if e.previousAttempt == nil {
@@ -102,14 +103,15 @@ func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, li
 	i := slices.IndexFunc(e.previousAttempt.state.Members, func(m rollout.Member) bool { return m.Name == member })
 	detail := e.previousAttempt.detail.Members[member]
 	t, tracked := detail.findObject(step.Ref.Key())
-	// The previous attempt may have stopped before a member that an even earlier attempt changed.
+	// Inherited also counts as changed, because the previous attempt may have stopped before it reached a member that
+	// an even earlier attempt changed.
 	if i < 0 || !tracked || !e.previousAttempt.state.Members[i].Changed && !detail.Inherited {
 		return trackedObject{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil
 	switch {
 	case restart && e.previousAttempt.state.Members[i].Phase == rollout.Failed:
-		return trackedObject{}, false, nil // A second restart may be what makes it healthy.
+		return trackedObject{}, false, nil // Restart again, because a second restart may make the member healthy.
 	case t.After != nil:
 		return t, t.After.FullHash == live.FullHash, nil
 	case t.Before != nil && t.Before.FullHash == live.FullHash:
@@ -137,8 +139,9 @@ func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Ste
 	case step.Op.GetReplace() != nil && a.failedWith("NotFound"):
 		return e.dryRunOp(ctx, member, plan.AsCreate(step.Op))
 	case step.Recreate && step.Manifest != nil && !a.ok() && !a.isDisconnected():
-		// The dry run deleted nothing, so the apply was validated as an update, which fails for immutable fields. An
-		// API server validates and admits a create before it finds that the name is taken.
+		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
+		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
+		// the name only after validation and admission.
 		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
 			return successResult(member)
 		}
@@ -162,14 +165,16 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		return a
 	}
-	// An API server rejects every dry run that reaches an admission webhook with side effects.
+	// Ignore two failures: the API server rejects every dry run that reaches an admission webhook with side effects,
+	// and the pod of a traffic patch may have terminated.
 	if strings.Contains(message, "does not support dry run") || step.Traffic && a.isNotFound() {
 		return successResult(a.member)
 	}
 	if definition, found := p.FindCRDStep(i); found {
 		t := detail.Objects[definition.Ref.Key()]
 		if t.Before == nil || t.Expected == nil || t.Before.FullHash != t.Expected.FullHash {
-			return successResult(a.member) // The cluster validated the object against a missing or older definition.
+			// The failure is not meaningful, because the plan first creates or updates the object's CRD.
+			return successResult(a.member)
 		}
 	}
 	dependency, found := p.MissingDependency(i, message)
@@ -202,7 +207,8 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 	return successResult(member)
 }
 
-// recordDeletions claims the objects that a step deletes. Only the dry run reveals which objects a selector matches.
+// recordDeletions adds the objects that a step deletes to the rollout's claims and deleted objects. It uses the effects
+// of the dry run, because only they list the objects that a selector matches.
 func (e *execution) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	if step.Op.GetDelete() == nil || step.Recreate {
 		return

@@ -18,36 +18,38 @@ import (
 // errTakenOver ends an execution whose rollout another process has taken over.
 var errTakenOver = errors.New("another bridge has taken over the rollout")
 
-// execution is one owner's run of a rollout.
+// execution is the in-memory state of a rollout while this bridge runs it. Each resume creates a new execution, which
+// becomes the rollout's owner.
 type execution struct {
 	rolloutRequest
 
 	g *Groups
 	// agentDeadline is when the dry run stops waiting for disconnected agents.
 	agentDeadline time.Time
-	// previous is the attempt that this rollout retries, or nil.
+	// previousAttempt is the earlier rollout that this rollout retries, or nil.
 	previousAttempt *journalRecord
-	// undoable limits an undo to the members that stopped rollouts changed. It is nil for no limit.
+	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only these
+	// members. If the map is nil, an undo rolls back all members.
 	undoableChanges map[string][]trackedObject
 	takenOver       atomic.Bool
 	// anyDisconnected reports that a member failed because its agent is disconnected.
 	anyDisconnected atomic.Bool
-	// saveFailed reports that the last write to the journal failed. Only the goroutine of drive uses it.
+	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
 	saveFailed bool
 
-	// Only one Save runs at a time, and only it uses these fields.
+	// These fields need no lock, because only the Save action uses them and only one Save runs at a time.
 	row             store.Rollout
 	excludedMembers []string
 	inJournal       bool
-	// ordered reports that no older rollout blocks this rollout anymore.
+	// unblocked is true once no older rollout blocks this rollout.
 	unblocked bool
 
 	mu     sync.Mutex
 	detail rolloutDetail
-	// outputs are from the first member that applied the change.
+	// outputs holds the command output of the first member that applied the change.
 	outputs      *planOutputs
 	outputsSaved bool
-	// failedObjects has the key of the object whose step failed, by member.
+	// failedObjects maps each failed member to the key of the object whose step failed.
 	failedObjects map[string]string
 }
 
@@ -57,7 +59,8 @@ func (e *execution) reportProgressLine(line string) {
 	}
 }
 
-// member returns a copy of what is known about a member. Only one action runs on a member at a time.
+// memberDetail returns a copy of a member's detail. The caller can modify the copy and store it with setMemberDetail,
+// because only one action runs on a member at a time.
 func (e *execution) memberDetail(name string) *memberDetail {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,7 +93,8 @@ func (e *execution) stepFailure(member string, step plan.Step, problem rollout.P
 	return rollout.Result{Problem: problem}
 }
 
-// problemf returns a problem with a formatted reason that the bridge, not the cluster, generated.
+// problemf returns a problem with a formatted reason. Use it only for text that the bridge generates, because the
+// reason is not redacted.
 func problemf(format string, args ...any) rollout.Problem {
 	return rollout.Problem{Reason: fmt.Sprintf(format, args...)}
 }

@@ -14,7 +14,7 @@ import (
 
 // This file reports the result of a rollout in metrics, in the log and to the plugin.
 
-// result is how an execution ended.
+// executionResult is the result of an execution: either the final state of the rollout or a request for new plans.
 type executionResult struct {
 	// replan is set if the rollout needs new plans before it can continue.
 	replan       *rollout.Replan
@@ -25,7 +25,7 @@ type executionResult struct {
 	outputs *planOutputs
 }
 
-// finish reports a rollout that has just ended.
+// finish logs a rollout that has just ended, counts it in the metrics, and returns its result.
 func (e *execution) finish(ctx context.Context, state rollout.State) executionResult {
 	e.g.metrics.recordOutcome(state.Outcome)
 	level := slog.LevelWarn
@@ -58,7 +58,7 @@ func resultMessages(group string, state rollout.State, detailed bool) (errorMess
 	return errorMessage, warnings
 }
 
-// respond ends the stream with a request for plans or with the result.
+// respond sends the final response to the plugin: either a request for new plans or the rollout's result.
 func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.RolloutResponse)) {
 	if res.replan != nil {
 		planRequest := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members,
@@ -80,7 +80,7 @@ func (r *rolloutRequest) respond(res executionResult, send func(*clouddriverv1.R
 	send(resultFrame(end))
 }
 
-// render returns kubectl's output for each command of one member's plan.
+// renderOutputs returns kubectl's output for each command in the plan of one member, and the name of that member.
 func (r *rolloutRequest) renderOutputs(o *planOutputs) (member string,
 	rendered []*clouddriverv1.RolloutResponse_Output) {
 	if o != nil {

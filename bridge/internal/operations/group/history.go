@@ -13,17 +13,17 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// This file handles the changes that depend on earlier rollouts of their object: an undo, and the retry of a change
-// that must not be applied twice.
+// This file handles the two changes that depend on earlier rollouts of the same object: an undo, and the retry of a
+// change that must not be applied twice.
 
 const (
-	// retryTTL is how long after a stopped rollout the same change counts as its retry.
+	// retryDetectionPeriod is the maximum age of an unsuccessful rollout for which the same change counts as a retry.
 	retryDetectionPeriod = time.Hour
-	// maxHistory limits the earlier rollouts of an object that are considered.
+	// maxHistoryRollouts limits the earlier rollouts of an object that one query returns.
 	maxHistoryRollouts = 50
 )
 
-// unrepeatableStep returns the only step of the plans if it is a JSON patch, a restart or an undo.
+// nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
 func (e *execution) nonIdempotentStep() (plan.Step, bool) {
 	for _, name := range e.members {
 		if p := e.plans[name]; !p.hasFailed() && len(p.Steps) > 0 {
@@ -35,8 +35,9 @@ func (e *execution) nonIdempotentStep() (plan.Step, bool) {
 	return plan.Step{}, false
 }
 
-// consultHistory sets previous or undoable. It reports whether the plans must be made again, because an older rollout
-// was still changing members.
+// loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes. It sets previousAttempt
+// for a retry, or undoableChanges for an undo. It reports whether new plans are needed because an older rollout was
+// still changing members.
 func (e *execution) loadHistory(ctx context.Context) (replan bool, err error) {
 	step, found := e.nonIdempotentStep()
 	if !found {
@@ -50,7 +51,7 @@ func (e *execution) loadHistory(ctx context.Context) (replan bool, err error) {
 		return false, err
 	}
 	isUndo := step.Op.GetRolloutUndo() != nil
-	// A rejected attempt changed nothing, so the attempt before it still counts.
+	// Skip rejected attempts of the same verb. They changed nothing, so the retry continues the attempt before them.
 	last := slices.IndexFunc(history, func(r *journalRecord) bool {
 		return r.state.Outcome != rollout.Rejected || r.row.Verb != e.verb
 	})
@@ -69,8 +70,8 @@ func (e *execution) loadHistory(ctx context.Context) (replan bool, err error) {
 	return false, nil
 }
 
-// stopOlderFirst stops the older rollouts of an object and waits for them, before this rollout is recorded. It reports
-// whether any of them was still changing members after this rollout was requested.
+// stopOlderRolloutsAndWait stops the older rollouts of an object and waits until they can no longer change members. It
+// runs before this rollout is in the journal. It reports whether it had to wait.
 func (e *execution) stopOlderRolloutsAndWait(ctx context.Context, key string) (found bool, err error) {
 	for {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
@@ -105,9 +106,11 @@ func (e *execution) signalOlderRollouts(ctx context.Context, key string) (active
 	return active, nil
 }
 
-// history returns the earlier rollouts of an object that include any of the members, newest first. They may be from
-// any group. A rejected rollout counts only within its own pipeline, whose rollback stage must then not undo an
-// earlier, successful deploy.
+// objectHistory returns the earlier rollouts of an object that include any of the members, newest first. The rollouts
+// may belong to any group.
+//
+// A rejected rollout is included only if it belongs to the caller's pipeline. That keeps the pipeline's rollback stage
+// from undoing an earlier, successful deploy.
 func (g *Groups) objectHistory(ctx context.Context, group string, members []string,
 	key string) (history []*journalRecord, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
@@ -131,7 +134,8 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 		}
 		r, err := g.decodeRecord(ctx, row)
 		if err != nil {
-			// The key of its detail may have been retired. Without the detail, no member counts as undoable.
+			// Decode the row again without its detail, whose encryption key may have been retired. No member of this
+			// rollout can then be undone.
 			row.Detail = nil
 			if r, err = g.decodeRecord(ctx, row); err != nil {
 				return nil, err
@@ -145,8 +149,9 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 	return history, nil
 }
 
-// isRetryOf reports whether this rollout repeats an unfinished rollout. The plan differs for a member that has already
-// been rolled back, so only the unchanged members are compared, if there are any.
+// isRetryOf reports whether this rollout repeats a recent rollout that did not succeed. It compares the plans of the
+// members that the earlier rollout did not change, because a member that was already rolled back gets a different plan.
+// If all members were changed, it compares all plans.
 func (e *execution) isRetryOf(previous *journalRecord) bool {
 	if previous.state.Outcome.Succeeded() || previous.row.Age > retryDetectionPeriod || previous.row.Verb != e.verb {
 		return false
@@ -165,8 +170,8 @@ func (e *execution) isRetryOf(previous *journalRecord) bool {
 	return len(deciding) > 0 && !slices.Contains(deciding, false)
 }
 
-// undoableChanges returns, for each member, the pod template changes of the incomplete rollouts since the member's last
-// successful rollout. It returns nil if there is no such rollout.
+// undoableChanges returns the pod template changes that an undo can roll back, by member. These are the changes made by
+// incomplete rollouts since the member's last successful rollout. It returns nil if there is no incomplete rollout.
 func undoableChanges(history []*journalRecord, members []string, key string) (changes map[string][]trackedObject) {
 	searching := map[string]bool{}
 	for _, name := range members {
@@ -175,7 +180,8 @@ func undoableChanges(history []*journalRecord, members []string, key string) (ch
 	for _, r := range history {
 		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
 			"pause rollout", "rollout resume", "resume rollout"}, r.row.Verb)
-		// A restricted undo restored members. Undoing it would bring the stopped change back.
+		// Skip rollouts that create no revision. Also skip a restricted undo, because undoing it would reapply the
+		// change that it rolled back.
 		if createsNoRevision || r.detail.Restricted {
 			continue
 		}

@@ -10,21 +10,22 @@ import (
 )
 
 const (
-	// journalTimeout limits one round of queries.
+	// journalQueryTimeout limits one query of the journal, or a short sequence of queries.
 	journalQueryTimeout = 10 * time.Second
 	// interruptedTimeout is how long a running rollout may be without an owner before it counts as interrupted.
 	interruptedTimeout = 5 * time.Minute
-	// journalTTL is how long rollouts stay in the journal, and so how long an undo can take a stopped rollout into
-	// account.
+	// journalTTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
 	journalTTL = 7 * 24 * time.Hour
-	// sweepInterval is how often the journal is cleaned up, and maxSweptRows how many old rows are deleted at a time.
+	// cleanupInterval is how often the journal is cleaned up. maxCleanupRows limits the rows that one statement
+	// deletes.
 	cleanupInterval, maxCleanupRows = time.Minute, 100
 )
 
 // stateInterrupted is the journal's state for a rollout that lost its owner. Such a rollout can still be resumed.
 const stateInterrupted = "interrupted"
 
-// Journal stores the progress of rollouts, so that any bridge can resume, order or stop them (store.Store).
+// Journal stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts. It is
+// implemented by store.Store.
 type Journal interface {
 	CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error
 	SaveRollout(ctx context.Context, c store.Rollout) (owned bool, err error)
@@ -77,7 +78,7 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if owned { // Several bridges may have found it.
+		if owned { // Several bridges may find the same rollout, so only the new owner reports it.
 			g.metrics.recordOutcome(rollout.Stopped)
 			g.Log.Warn("rollout interrupted: its bridge or Clouddriver stopped, and nothing resumed it",
 				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,

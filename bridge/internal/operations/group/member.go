@@ -25,7 +25,7 @@ import (
 // This file sends operations to single members and classifies their results.
 
 const (
-	// maxConcurrent limits the members that one command or rollout addresses at a time.
+	// maxConcurrentMembers limits the members on which one command or rollout runs operations at the same time.
 	maxConcurrentMembers = 64
 	// reconnectTimeout is how long agents may take to connect to a bridge that has just started.
 	reconnectTimeout = 20 * time.Second
@@ -58,12 +58,14 @@ func successResult(member string) memberResult {
 
 func (a *memberResult) ok() bool { return a.errorMessage(nil) == "" }
 
-// message returns the failure as kubectl would print it, or "". op is the operation if it may have had an effect.
+// errorMessage returns the failure as kubectl would print it, or "" on success. Pass op if the operation may have
+// changed the cluster, so that the message warns about that. Otherwise, pass nil.
 func (a *memberResult) errorMessage(op *linkv1.Operation) string {
 	return kubectl.ErrorMessage(op, a.outcome, a.err)
 }
 
-// problem returns the failure for a rollout. For a Secret, the stored reason has no text from the cluster.
+// problem converts the failure to a rollout.Problem. If secret is true, the stored reason omits the cluster's message,
+// which may quote a Secret.
 func (a *memberResult) problem(op *linkv1.Operation, secret bool) rollout.Problem {
 	p := rollout.Problem{Detail: a.errorMessage(op)}
 	p.Reason = truncate.Text(p.Detail, maxReasonLength)
@@ -86,8 +88,8 @@ func (a *memberResult) failedWith(reason string) bool {
 	return len(failures) == 1 && failures[0].GetReason() == reason
 }
 
-// isNotFound reports whether the object or its kind does not exist. kubectl's logs command wraps the API server's
-// error.
+// isNotFound reports whether the object or its kind does not exist. It also checks the message, because the logs
+// command reports NotFound only as text.
 func (a *memberResult) isNotFound() bool {
 	failures := a.outcome.GetFailures()
 	return a.failedWith("NotFound") || len(failures) == 1 &&
@@ -95,7 +97,8 @@ func (a *memberResult) isNotFound() bool {
 			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
 }
 
-// call runs an operation on a member. The output gets a dedicated buffer, so that other commands cannot truncate it.
+// runOnMember runs an operation on a member. The output has its own size limit, so concurrent commands cannot cause it
+// to be truncated.
 func (g *Groups) runOnMember(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
 	return g.runOnMemberWithBuffer(ctx, member, op, mutation, &limitedBuffer{sharedBytes: new(atomic.Int64),
 		maxBytes: limits.ObjectBytes})
@@ -108,7 +111,7 @@ func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *l
 		truncated: output.truncated}
 }
 
-// awaitAgent retries a read-only operation while the member's agent is disconnected, until the deadline.
+// retryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.
 func retryWhileDisconnected(ctx context.Context, deadline time.Time, call func() memberResult) memberResult {
 	for {
 		a := call()
@@ -118,13 +121,13 @@ func retryWhileDisconnected(ctx context.Context, deadline time.Time, call func()
 	}
 }
 
-// agentDeadline returns the deadline for a wait for disconnected agents that starts now.
+// agentDeadline returns the time until which an operation that starts now waits for disconnected agents.
 func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
 	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.startedAt)))
 }
 
-// get reads an object. If the object does not exist, it returns nil and a successful result. If afterVersion is set,
-// the agent waits up to watchTimeout for the object to have a different resourceVersion.
+// getObject reads an object from a member. If the object does not exist, it returns nil and a successful result. If
+// afterVersion is set, the agent waits up to watchTimeout for the object to have a different resourceVersion.
 func (g *Groups) getObject(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object,
 	memberResult) {
 	get := &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
@@ -146,7 +149,7 @@ func (g *Groups) getObject(ctx context.Context, member string, ref plan.Ref, aft
 	return live, a
 }
 
-// getWithRetry is like get, but retries until the deadline while the agent is disconnected.
+// getObjectWithRetry is like getObject, but retries until the deadline while the agent is disconnected.
 func (g *Groups) getObjectWithRetry(ctx context.Context, deadline time.Time, member string,
 	ref plan.Ref) (live plan.Object, a memberResult) {
 	a = retryWhileDisconnected(ctx, deadline, func() (a memberResult) {
@@ -156,7 +159,7 @@ func (g *Groups) getObjectWithRetry(ctx context.Context, deadline time.Time, mem
 	return live, a
 }
 
-// object decodes the output.
+// decodeObject decodes the operation's output as one Kubernetes object.
 func (a *memberResult) decodeObject() (plan.Object, error) {
 	if a.truncated {
 		return nil, errOutputTooLong
@@ -193,8 +196,9 @@ func forEachMember(members []string, fn func(i int, member string)) {
 	_ = eg.Wait() // No call returns an error.
 }
 
-// limitedBuffer stores output as long as all buffers that share the used counter hold at most limit bytes. The
-// bytes.Buffer is not embedded, because its other write methods would bypass the limit.
+// limitedBuffer is a buffer that shares a size limit with all buffers that have the same sharedBytes counter. Once a
+// write would exceed maxBytes, the buffer discards the rest of its output. The bytes.Buffer is not embedded, because
+// its other write methods would bypass the limit.
 type limitedBuffer struct {
 	buf         bytes.Buffer
 	sharedBytes *atomic.Int64

@@ -12,7 +12,7 @@ import (
 
 // This file merges the successful responses of one or more members into the response of their group.
 
-// MemberAnnotation names the member that an object of a group was read from.
+// MemberAnnotation is the annotation that names the member from which an object was read through a group.
 const MemberAnnotation = "fairlead.io/account"
 
 // leastHealthy returns the first failed object, or else the first progressing object, or else the first object. A
@@ -40,10 +40,10 @@ func leastHealthy(results []memberResult) ([]byte, error) {
 	return encodeJSON(worst)
 }
 
-// mergeLists returns one item for each object that any member has.
+// mergeLists returns the union of the members' lists, with one item for each object.
 //
-// Clouddriver reuses a version whose last applied configuration equals the new manifest. If members have the same name
-// with different content, the item has no such configuration, so Clouddriver chooses a new version instead.
+// If an object's content differs between members, its item has no last-applied annotation. Clouddriver reuses a version
+// whose annotation equals the new manifest, so removing the annotation makes Clouddriver create a new version.
 func mergeLists(results []memberResult) ([]byte, error) {
 	type entry struct {
 		index       int
@@ -89,8 +89,8 @@ func mergeLists(results []memberResult) ([]byte, error) {
 	return encodeList(items)
 }
 
-// withoutLastApplied returns one of two items without its last applied configuration. It prefers a versioned item, so
-// that Clouddriver counts the version as taken.
+// withoutLastApplied picks one of two items and returns it without its last-applied annotation. It prefers a versioned
+// item, so that Clouddriver does not reuse the version number.
 func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) {
 	o, err := plan.Decode(first)
 	if other, _ := plan.Decode(second); err == nil && !o.IsVersioned() && other.IsVersioned() {
@@ -114,8 +114,8 @@ func joinLogs(results []memberResult) ([]byte, error) {
 	return all.Bytes(), nil
 }
 
-// commonRevisions returns a revision history that all members share. The caller chooses a revision by its number, which
-// would mean something else in a member with another history.
+// commonRevisions returns the members' revision history, or an error if their histories differ. The caller selects a
+// revision by number, so a number must mean the same revision in every member.
 func commonRevisions(results []memberResult) ([]byte, error) {
 	for _, a := range results {
 		if !bytes.Equal(a.output, results[0].output) {
@@ -131,7 +131,7 @@ func encodeList(items []json.RawMessage) ([]byte, error) {
 		"metadata": map[string]any{"resourceVersion": ""}})
 }
 
-// encode prints a value as kubectl does.
+// encodeJSON encodes a value as indented JSON, as kubectl prints it.
 func encodeJSON(value any) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)

@@ -14,8 +14,8 @@ type NameIndex struct {
 	Configured func() []groupspec.Spec
 }
 
-// Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
-// finds a group that another bridge has just created.
+// Named returns the name of the group that matches name, ignoring case, or "" if there is none. It queries the
+// database, so it also finds a group that another bridge has just created.
 func (n NameIndex) Named(ctx context.Context, name string) (string, error) {
 	for _, spec := range n.Configured() {
 		if strings.EqualFold(spec.Name, name) {

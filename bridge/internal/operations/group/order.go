@@ -13,12 +13,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// This file orders rollouts that change the same object in the same member. It needs no lock: each rollout first
-// commits its own claims and then reads the others', so at least one of two rollouts sees the other. If the newer one
-// does, it asks the older one to stop and waits for it. If the older one does, it stops before it changes anything.
+// This file orders rollouts that change the same object in the same member. No lock is needed. Each rollout first
+// commits its claims (the objects that it changes) and then reads the claims of other rollouts, so at least one of two
+// conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop of the
+// older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
 
-// checkOrder compares a recorded rollout with the concurrent rollouts. It returns why this rollout must stop, or the ID
-// of an older rollout that it must wait for.
+// checkConcurrentRollouts looks for conflicts between this rollout, which must be in the journal, and other rollouts.
+// It returns either the reason why this rollout must stop, or the ID of an older rollout to wait for.
 func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
 	err error) {
 	var members []string
@@ -30,7 +31,7 @@ func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.S
 	claims := e.claims()
 	rows, err := e.g.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
 	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
-	if err != nil || ownIndex < 0 { // A rollout without claims conflicts with nothing.
+	if err != nil || ownIndex < 0 { // A rollout without claims is not among the rows, and cannot conflict.
 		return "", "", err
 	}
 	for _, row := range rows {
@@ -92,13 +93,14 @@ func (e *execution) recordOverlap(members []string) {
 	}
 }
 
-// stopOlder signals an older rollout to stop, and reports whether it may still change members.
+// stopOlderRollout requests a stop of an older rollout, and reports whether that rollout may still change members.
 func (e *execution) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
 	if row.State != string(rollout.Running) && row.State != stateInterrupted {
 		return false, nil
 	}
 	if row.StopReason == "" {
-		// The owner's inactivity counts only if it is measured after the stop request, so the next call decides.
+		// Request the stop and report the rollout as active. Its heartbeat age proves that it has stopped only if the
+		// age is read after the stop request.
 		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededReason(e.row))
 	}
 	return row.State != stateInterrupted && row.HeartbeatAge < rollout.HeartbeatTimeout, nil

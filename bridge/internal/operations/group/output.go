@@ -17,7 +17,8 @@ import (
 // maxOutputBytes limits the output that a rollout keeps. On some databases, more would not fit in one SQL statement.
 const maxOutputBytes = 8 << 20
 
-// outputs holds one member's responses to the steps of its plan. The caller receives them as the group's responses.
+// planOutputs holds one member's responses to the steps of its plan. They are returned to the caller as the responses
+// of the whole group.
 type planOutputs struct {
 	member     string
 	steps      []stepOutput
@@ -41,7 +42,7 @@ func (o *planOutputs) add(step plan.Step, a memberResult) {
 	o.steps = append(o.steps, s)
 }
 
-// storedOutput is the column "printed". Release 0.2.0 stored only the first two fields.
+// storedOutput is the JSON in the journal's "printed" column. Release 0.2.0 stored only Outcome and Output.
 type storedOutput struct {
 	Outcome, Output []byte
 	Dropped         bool           `json:",omitempty"`
@@ -49,7 +50,8 @@ type storedOutput struct {
 	More            []storedOutput `json:",omitempty"`
 }
 
-// encryptOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
+// encryptOutputs encodes and encrypts outputs for the journal. It omits the cluster's messages about steps that may
+// involve a Secret.
 func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
 	if o == nil || len(o.steps) == 0 {
 		return nil, nil
@@ -73,7 +75,7 @@ func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
 	return g.encryptJSON(id, first)
 }
 
-// storedOutputs returns the outputs in a row, or nil if no member has applied the change yet.
+// decryptOutputs returns the outputs stored in a journal row, or nil if no member has applied the change yet.
 func (g *Groups) decryptOutputs(row store.Rollout) (o *planOutputs, err error) {
 	if len(row.Output) == 0 {
 		return o, nil

@@ -10,17 +10,18 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
-// pipelineState summarizes the earlier rollouts of one pipeline execution in a group, as they affect its later
-// requests.
+// pipelineState summarizes the earlier rollouts of one pipeline execution in a group. Later stages use it to exclude
+// members.
 //
 // On a single account, a pipeline ends with the stage that fails. In a group that tolerates the failure, the pipeline
-// continues, and its later stages must not reach that member: a blue/green deploy would disable the old ReplicaSet
-// although the new ReplicaSet is unhealthy or missing.
+// continues, and its later stages must not reach the failed member. Otherwise, a blue/green deploy would disable the
+// old ReplicaSet although the new ReplicaSet is unhealthy or missing.
 type pipelineState struct {
-	// excluded has the reason for each member that failed or was skipped, and failures counts those that failed.
+	// excludedMembers maps each member that failed or was skipped to the reason. failedMemberCount is the number of
+	// these members that failed.
 	excludedMembers   map[string]string
 	failedMemberCount int
-	// unconfirmed are the members that were changed and not seen healthy.
+	// notYetHealthy is the set of members that were changed but have not passed a health check.
 	notYetHealthy map[string]bool
 }
 
@@ -30,8 +31,8 @@ func pipelineID(execution string) string {
 	return id
 }
 
-// pipelineState returns the state of the caller's pipeline. It ignores the rollout with the ID except, and the earlier
-// runs of a restarted stage.
+// loadPipelineState returns the state of the caller's pipeline. It ignores the rollout whose ID is except. It also
+// ignores the earlier runs of a restarted stage.
 func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
 	execution := call.CallerOf(ctx).Execution
 	if execution == "" {
@@ -44,7 +45,8 @@ func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s
 		return s, err
 	}
 	s.excludedMembers, s.notYetHealthy = map[string]string{}, map[string]bool{}
-	// A task of Orca has one rollout, unless its stage was restarted or the plugin sends single commands.
+	// Count only one rollout for each Orca task, because further rollouts come from a restarted stage. This does not
+	// apply to a plugin that sends single commands, where each command is a rollout.
 	restarted := map[string]bool{execution: except != ""}
 	for _, row := range rows {
 		isOperation := row.Task != "" && strings.Contains(row.Execution, ":")

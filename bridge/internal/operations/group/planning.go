@@ -54,7 +54,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	return a.outcome, call.MemberRead, a.err
 }
 
-// callWithSharedBuffer runs a read on one member with the larger output limit that all group reads share.
+// readWithSharedBuffer runs a read on one member with the larger output limit that all group reads share.
 func (g *Groups) readWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
 	a := g.runOnMemberWithBuffer(ctx, member, op, false, &limitedBuffer{sharedBytes: &g.bufferedBytes,
 		maxBytes: limits.GroupOutputBytes})
@@ -62,9 +62,9 @@ func (g *Groups) readWithSharedBuffer(ctx context.Context, member string, op *li
 	return a
 }
 
-// latestVersion handles the read of a version that a member does not have, by returning the member's own latest
-// version. To keep the capacity of a versioned workload, Clouddriver reads the latest version of the whole group, but
-// each member must keep its own capacity.
+// getLatestVersion returns the member's own latest version of a versioned workload, after a read of another version
+// failed with NotFound. To preserve a workload's replica count, Clouddriver reads the latest version in the whole
+// group. A member that lacks that version must still keep its own replica count.
 func (g *Groups) getLatestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
 	get := op.GetGet()
 	match := versionedNamePattern.FindStringSubmatch(get.GetName())

@@ -14,13 +14,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// read runs a read on all members and merges their responses.
+// readMerged runs a read-only operation on all members and merges their responses.
 func (g *Groups) readMerged(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
 	return g.readMergedWithRetry(ctx, time.Time{}, r, members, op, output)
 }
 
-// readWithRetry is like read, but retries disconnected agents until the deadline.
+// readMergedWithRetry is like readMerged, but retries disconnected agents until the deadline.
 func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	var merge func([]memberResult) ([]byte, error)
@@ -81,8 +81,8 @@ func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 }
 
-// membersWithHistory returns the members whose revisions an undo chooses from. After a stopped rollout, those are the
-// members that it changed.
+// membersForRevisionHistory returns the members on which to run "rollout history". After an incomplete rollout, these
+// are the members that the rollout changed, because an undo affects only them. Otherwise, it returns all members.
 func (g *Groups) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
 	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()

@@ -14,8 +14,8 @@ import (
 
 // This file defines how a rollout is stored in the journal.
 
-// summary is the column "plan". It is not encrypted. Waves, Processes, Warnings and Error are the format of release
-// 0.2.0, whose bridges can still read them.
+// rolloutSummary is the JSON in the journal's "plan" column. It is not encrypted. Waves, Processes, Warnings and Error
+// keep the format of release 0.2.0, so that bridges of that release can read them.
 type rolloutSummary struct {
 	Waves     [][]string          `json:"waves"`
 	Processes map[string][]string `json:"processes,omitempty"`
@@ -27,9 +27,11 @@ type rolloutSummary struct {
 	Excluded []string `json:"excluded,omitempty"`
 }
 
-// detail is the column "detail". It is encrypted, because the hashes of Secrets can be guessed.
+// rolloutDetail is the JSON in the journal's "detail" column. It is encrypted, because it contains hashes of Secrets,
+// which could be used to guess their values.
 type rolloutDetail struct {
-	// Claims are the plans' claims. Deleted are the keys of the objects that the rollout deletes.
+	// Claims is the union of the claims of all members' plans (see plan.Plan.Claims). Deleted is the set of keys of the
+	// objects that the rollout deletes.
 	Claims  map[string]string        `json:"claims,omitempty"`
 	Deleted map[string]bool          `json:"deleted,omitempty"`
 	Members map[string]*memberDetail `json:"members,omitempty"`
@@ -37,7 +39,8 @@ type rolloutDetail struct {
 	Restricted bool `json:"restricted,omitempty"`
 	// Overlapped are the members that a conflicting rollout may have changed since the dry run.
 	Overlapped map[string]bool `json:"overlappedMembers,omitempty"`
-	// Outdated reports that the desired state was marked as outdated, and WasCurrent that it was current until then.
+	// Outdated is true once this rollout has marked its objects as outdated in the desired state. WasCurrent is true if
+	// the rollout scales an object that was not outdated before that.
 	Outdated   bool `json:"outdated,omitempty"`
 	WasCurrent bool `json:"wasCurrent,omitempty"`
 }
@@ -51,19 +54,20 @@ type memberDetail struct {
 	// Processes are the agent processes that served the member at StartedAt, when its wave started.
 	Processes []string  `json:"processes,omitempty"`
 	StartedAt time.Time `json:"startedAt,omitzero"`
-	// Objects are indexed by the key of the step's object.
+	// Objects maps the key of each step's object (plan.Ref.Key) to its fingerprints.
 	Objects map[string]trackedObject `json:"objects,omitempty"`
 }
 
 // trackedObject is one object of a rollout in one member. The fingerprints are nil until they are known.
 type trackedObject struct {
-	// Ref has the namespace that the cluster chose.
+	// Ref identifies the object. It includes the namespace that the cluster assigned if the manifest had none.
 	Ref plan.Ref `json:"ref"`
-	// Before is from before the change, Expected from the dry run, and After from right after the change.
+	// Before is the fingerprint before the change. Expected is the fingerprint that the dry run predicted. After is the
+	// fingerprint immediately after the change.
 	Before   *plan.Fingerprint `json:"before,omitempty"`
 	Expected *plan.Fingerprint `json:"expected,omitempty"`
 	After    *plan.Fingerprint `json:"after,omitempty"`
-	// Finished reports that a Job or a Pod has completed. It may be deleted from then on.
+	// Finished is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	Finished bool `json:"finished,omitempty"`
 }
 
@@ -78,7 +82,8 @@ func (m *memberDetail) clone() *memberDetail {
 	return c
 }
 
-// find returns the object with a key, whether or not the step named its namespace.
+// findObject returns the tracked object with the given key. It matches both the step's key, which may lack a namespace,
+// and the key with the namespace that the cluster assigned.
 func (m *memberDetail) findObject(key string) (trackedObject, bool) {
 	if m == nil {
 		return trackedObject{}, false
@@ -91,7 +96,7 @@ func (m *memberDetail) findObject(key string) (trackedObject, bool) {
 	return trackedObject{}, false
 }
 
-// record is a rollout as it is stored in the journal.
+// journalRecord is a decoded row of the journal, which describes one rollout.
 type journalRecord struct {
 	row     store.Rollout
 	summary rolloutSummary
@@ -153,7 +158,8 @@ func (r *journalRecord) isUnfinished() bool {
 	return r.row.State == string(rollout.Running) || r.row.State == stateInterrupted
 }
 
-// upgradeRecord derives the state of a rollout that release 0.2.0 stored as waves and parts.
+// convertLegacyRecord fills in the state of a rollout that release 0.2.0 stored as a list of waves and one result row
+// for each member.
 func (g *Groups) convertLegacyRecord(ctx context.Context, r *journalRecord) error {
 	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {
@@ -192,7 +198,7 @@ func (g *Groups) convertLegacyRecord(ctx context.Context, r *journalRecord) erro
 	return nil
 }
 
-// summarize returns the stored form of a state.
+// newRolloutSummary returns the summary to store in the journal for a rollout's state.
 func newRolloutSummary(group string, state rollout.State, excluded []string) rolloutSummary {
 	s := rolloutSummary{Rollout: &state, Excluded: excluded}
 	for wave := range state.Waves() {

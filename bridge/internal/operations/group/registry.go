@@ -42,8 +42,8 @@ type Authorizer func(groupspec.Spec) error
 // define a name, the configuration wins. A dynamic group reaches all bridges that share a database within seconds.
 type Registry struct {
 	store SpecStore
-	// configured returns the groups in the current configuration. parse parses a definition in the configuration's
-	// format.
+	// configuredSpecs returns the groups in the current configuration. parseDefinition parses a definition in the
+	// configuration's format.
 	configuredSpecs func() []groupspec.Spec
 	parseDefinition func(definition string) (groupspec.Spec, error)
 	onChange        func()
@@ -196,8 +196,8 @@ func (r *Registry) update(ctx context.Context, current, next store.Group, author
 	return r.store.UpdateGroup(ctx, next, current.Definition)
 }
 
-// storedSpec returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
-// account.
+// specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge
+// cannot parse the definition, it returns a spec that selects all accounts, because the group may include any account.
 func (r *Registry) specForAuthorization(row store.Group) groupspec.Spec {
 	spec, err := r.parseDefinition(row.Definition)
 	if err != nil {

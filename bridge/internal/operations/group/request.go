@@ -10,32 +10,33 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
-// This file has what all sources of a rollout share: the request and the lookup of its group.
+// This file defines the request that every rollout starts from, and looks up the request's group.
 
-// request is a rollout as its source describes it.
+// rolloutRequest describes a rollout to run. It is built from a Clouddriver operation, a single command or a sync.
 type rolloutRequest struct {
 	id           string
 	spec         *groupspec.Spec
 	verb, target string
 	taskID       string
 	requestedAt  time.Time
-	// command identifies a single command, so that only the same command can resume the rollout.
+	// commandID identifies the request's command. For a single command it is a hash, so that only the same command can
+	// resume the rollout.
 	commandID []byte
 
-	// members are the candidates, in order. Each one has an entry in plans.
+	// members lists the accounts that may take part, in rollout order. plans has an entry for each member.
 	members []string
 	plans   map[string]memberPlan
-	// replan and plannedWave are as in rollout.Config.
+	// replanEachWave and plannedWave are the values for rollout.Config.Replan and rollout.Config.PlannedWave.
 	replanEachWave bool
 	plannedWave    int
 	// earlierStages is the state of the pipeline's earlier stages.
 	earlierStages pipelineState
 
-	// resumable reports that a caller whose connection breaks will resume the rollout.
+	// resumable is true if the caller resumes the rollout after a broken connection.
 	resumable bool
-	// skipLastCheck leaves the health of the last wave to the caller.
+	// skipLastWaveHealthCheck is true if the caller checks the health of the last wave itself.
 	skipLastWaveHealthCheck bool
-	// sync reports that the plans come from the desired state. Such a rollout yields to any other.
+	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
 	isSync bool
 
 	// onRecorded is called once the rollout is in the journal, and onProgress is called with progress lines for the
@@ -54,8 +55,8 @@ type memberPlan struct {
 
 func (p memberPlan) hasFailed() bool { return p.Plan == nil }
 
-// resolve returns the spec and the members of the named group. The spec is nil if there is no such group or the group
-// is hidden from Clouddriver.
+// resolveGroup returns the spec and the members of the named group. The spec is nil if there is no such group or the
+// group is hidden from Clouddriver.
 func (g *Groups) resolveGroup(name string) (r *groupspec.Spec, members []string, err error) {
 	if r = g.findSpec(name); r == nil {
 		return nil, nil, nil
@@ -77,7 +78,7 @@ type notStartedError struct{ error }
 
 func (*notStartedError) NotStarted() bool { return true }
 
-// setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
+// setSharedPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
 func (r *rolloutRequest) setSharedPlan(p *plan.Plan, members []string, existing *journalRecord) {
 	r.members = withoutExcluded(members, r.earlierStages.excludedMembers)
 	for _, name := range r.members {

@@ -39,13 +39,15 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	return g.readMerged(ctx, r, members, op, output), nil
 }
 
-// runCommand rolls out a single command, or resumes one whose connection broke.
+// runCommand rolls out a single command to a group. If ctx has a resume token, it resumes that command's rollout
+// instead.
 func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	resumption := call.ResumptionOf(ctx)
 	req := rolloutRequest{
 		id: rand.Text(), spec: r, requestedAt: time.Now(), commandID: commandHash(op), plans: map[string]memberPlan{},
-		// Orca checks the health of the last wave itself, for longer than Clouddriver waits for a command.
+		// Skip the last wave's health check for Clouddriver. Orca checks that wave itself, with a longer timeout than
+		// Clouddriver allows for a command.
 		resumable: resumption.Resumable != nil, skipLastWaveHealthCheck: resumption.Resumable != nil,
 	}
 	_, req.verb, req.target = operations.Describe(ctx, op)
@@ -84,8 +86,9 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	case res.errorMessage != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
 		return nil, &notStartedError{errors.New(res.errorMessage)}
 	case res.errorMessage != "" && changed && op.GetDelete().GetIgnoreNotFound():
-		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate, and its apply would then
-		// succeed without running a Job again. This error fails the stage, and such a delete is safe to retry.
+		// Return a notStartedError, which fails the stage. Clouddriver would ignore an ordinary failure of the delete
+		// before a recreate, and the following apply would succeed without running the Job again. The delete is safe to
+		// retry.
 		return nil, &notStartedError{errors.New(res.errorMessage)}
 	case res.errorMessage != "":
 		return failedOutcome(res.errorMessage), nil
@@ -96,7 +99,8 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	return outcome, nil
 }
 
-// findCommand returns the rollout that a command resumes. The database may have restarted with the bridge.
+// findRolloutToResume returns the rollout with the given ID if it belongs to the same group and command. It retries
+// database errors until ctx is done, because the database may have restarted together with the bridge.
 func (g *Groups) findRolloutToResume(ctx context.Context, req rolloutRequest, id string) (*journalRecord, error) {
 	for {
 		r, err := g.findRecord(ctx, id)

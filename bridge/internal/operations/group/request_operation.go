@@ -18,7 +18,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file rolls out whole Clouddriver operations, as the plugin plans them.
+// This file rolls out whole Clouddriver operations, using the plans that the plugin sends.
 
 // The verbs of the operations that need special handling.
 const (
@@ -39,7 +39,8 @@ func verbOf(operation string) string {
 	return strings.ToLower(strings.Join(words, " "))
 }
 
-// Rollout implements plugin.Groups. An error is temporary: the plugin calls again.
+// Rollout implements plugin.Groups. It returns an error only for a temporary failure, which the plugin retries. A
+// permanent failure is sent as the result.
 func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	send func(*clouddriverv1.RolloutResponse)) error {
 	fail := func(format string, args ...any) error {
@@ -55,7 +56,8 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
 	}
 	if !g.Accounts.IsComplete() {
-		// The groups are read before the accounts. Until then, a stored group would look deleted.
+		// Wait for the accounts, which are loaded after the groups. Before that, a stored group could appear to be
+		// deleted.
 		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}
 	spec, members, err := g.resolveGroup(m.GetAccount())
@@ -71,7 +73,7 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	case existing == nil && m.GetRecorded():
 		return fail("the operation was interrupted: %s", errNotInJournal)
 	}
-	if req.verb != undoVerb { // A rollback stage must reach the members that failed.
+	if req.verb != undoVerb { // An undo excludes no members, because it must also roll back the members that failed.
 		if req.earlierStages, err = g.loadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
@@ -101,7 +103,8 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())
 		switch {
 		case err != nil && r.verb == deployVerb && slices.Contains(command.GetArguments(), "delete"):
-			// With a label selector, the delete before a recreate is invalid. Clouddriver ignores that.
+			// Ignore the error, as Clouddriver does. With a label selector, the delete before a recreate is an invalid
+			// command.
 		case err != nil:
 			return err
 		case !mutation:
@@ -113,7 +116,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 	parsed := map[string]*plan.Plan{}
 	for _, p := range m.GetPlans() {
 		if p.GetError() != "" {
-			// Planning only reads, so the error does not quote the request.
+			// The error needs no redaction. Planning only reads, so its errors do not quote manifests.
 			r.plans[p.GetMember()] = memberPlan{
 				problem:      problemf("%s", truncate.Text(p.GetError(), maxReasonLength)),
 				disconnected: p.GetDisconnected(),
@@ -161,8 +164,9 @@ func (r *rolloutRequest) setTarget(ctx context.Context) {
 	}
 }
 
-// skipMissingDisableTargets gives an empty plan to each member that lacks the object of a Disable stage, if another
-// member has it. Orca disables every old ReplicaSet that any member has; a member's own pipeline has no such stage.
+// skipMissingDisableTargets gives an empty plan to each member that lacks the object to disable, provided that another
+// member has the object. Orca creates a Disable stage for every old ReplicaSet in any member. A pipeline for that
+// member alone would have no such stage, so the missing object is not a failure.
 func (r *rolloutRequest) skipMissingDisableTargets() {
 	if r.verb != disableVerb || r.target == "" {
 		return

@@ -33,14 +33,14 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 	stored, err := e.g.Journal.RolloutSignals(ctx, e.id)
 	signals.Polled, signals.PollAge = stored.Polled, stored.PollAge
 	signals.Stop = cmp.Or(stored.StopReason, superseded)
-	// A freeze or the circuit breaker has nothing to prevent once every member has the change.
+	// Check for a freeze or an open circuit breaker only while some members still have to be changed.
 	if signals.Stop == "" && a.State.Count(rollout.Pending, rollout.Applying) > 0 {
 		signals.Stop = e.g.stopReason(ctx, e.spec.Name, a.State.Members, a.State.Count(rollout.Applying) > 0)
 	}
 	return signals, err
 }
 
-// write stores the state, or only a heartbeat if the state has not changed.
+// writeJournal stores the state, or only a heartbeat if the state has not changed.
 func (e *execution) writeJournal(ctx context.Context, a rollout.Save) (err error) {
 	var owned bool
 	switch {
@@ -48,7 +48,8 @@ func (e *execution) writeJournal(ctx context.Context, a rollout.Save) (err error
 		if err := e.createJournalRow(ctx, a.State); err != nil {
 			return err
 		}
-		fallthrough // The row may be from an earlier call for the same rollout, so ownership is still to be checked.
+		// Also update the row to verify ownership, because an earlier call for this rollout may have created it.
+		fallthrough
 	case a.Changed:
 		owned, err = e.updateJournalRow(ctx, a.State)
 	default:
@@ -102,7 +103,7 @@ func (e *execution) updateJournalRow(ctx context.Context, state rollout.State) (
 	return owned, err
 }
 
-// encode puts a state and the current detail into the row.
+// encodeJournalRow encodes state and e.detail into e.row.
 func (e *execution) encodeJournalRow(state rollout.State) error {
 	content, err := json.Marshal(newRolloutSummary(e.spec.Name, state, e.excludedMembers))
 	if err != nil {
@@ -113,7 +114,8 @@ func (e *execution) encodeJournalRow(state rollout.State) error {
 		if m.Phase != rollout.Applying {
 			continue
 		}
-		// No action runs on the member before this write has succeeded.
+		// Record the member's agent processes for a later resume. This cannot race with an action, because no action
+		// runs on the member until this write succeeds.
 		if detail := e.memberDetail(m.Name); detail.StartedAt.IsZero() {
 			detail.Processes, detail.StartedAt = e.g.AgentProcesses(m.Name), time.Now()
 			e.setMemberDetail(m.Name, detail)

@@ -36,7 +36,7 @@ func commonScope(members []call.Account) (common scope, problem string) {
 	const format = "account %q has no %s in common with the other members; change its %s, or exclude it from the group"
 	for i, member := range members {
 		if i > 0 && sameScope(members[i-1].Declared, member.Declared) {
-			continue // This function runs for every command, and most members of a large group are identical.
+			continue // Skip duplicates for speed: this runs for every command, and most members have the same scope.
 		}
 		memberScope, name := accountScope(member.Declared), member.Declared.GetName()
 		namespaces, kinds := common.namespaces, common.kinds
@@ -75,7 +75,7 @@ func sameScope(a, b *linkv1.Account) bool {
 		slices.Equal(a.GetKinds(), b.GetKinds()) && slices.Equal(a.GetOmitKinds(), b.GetOmitKinds())
 }
 
-// filter returns the values that both functions allow.
+// filterAllowed returns the values that both functions allow.
 func filterAllowed(values []string, first, second func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !first(v) || !second(v) })
 }

@@ -39,7 +39,8 @@ func (e *execution) run(ctx context.Context, existing *journalRecord) (execution
 	return e.start(ctx)
 }
 
-// start runs a new rollout. An error means that the journal is unavailable or that the rollout can be resumed.
+// start runs a new rollout. It returns an error if the journal is unavailable, or if the rollout was suspended and can
+// be resumed.
 func (e *execution) start(ctx context.Context) (executionResult, error) {
 	if replan, err := e.loadHistory(ctx); err != nil || replan {
 		return executionResult{replan: &rollout.Replan{Wave: 1, Members: e.members}}, err
@@ -54,7 +55,8 @@ func (e *execution) start(ctx context.Context) (executionResult, error) {
 	for _, note := range notes {
 		e.reportProgressLine(note)
 	}
-	// A rollout that is rejected before its dry run is recorded with its objects too.
+	// Add the claims now, so that the journal lists the rollout's objects even if the rollout is rejected before its
+	// dry run.
 	for _, member := range members {
 		e.recordClaims(member.Name, e.memberDetail(member.Name))
 	}
@@ -65,7 +67,8 @@ func (e *execution) start(ctx context.Context) (executionResult, error) {
 	return e.runStateMachine(ctx, m)
 }
 
-// selectMembers returns the members that take part. It returns none if there is nothing to do.
+// selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
+// returns no members if there is nothing to do.
 func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member, notes []string, err error) {
 	candidates := e.members
 	if e.undoableChanges != nil {
@@ -109,9 +112,9 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 	return members, notes, nil
 }
 
-// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is
-// skipped, because an undo would bring the change back. A member that cannot be read is included, so that the dry run
-// reports it.
+// membersToUndo returns the members that still run a pod template from an incomplete rollout. A member that was already
+// repaired is skipped, because an undo would restore the bad template. A member that cannot be read is included, so
+// that the dry run reports the error.
 func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
 	keep := make([]bool, len(e.members))
 	forEachMember(e.members, func(i int, member string) {
@@ -133,7 +136,8 @@ func (e *execution) membersToUndo(ctx context.Context) (members []string, err er
 	return members, ctx.Err()
 }
 
-// outOfScope returns the members, connected or not, that do not allow their plans, with the reasons.
+// scopeViolations returns an error for each member whose namespace or kind restrictions do not allow its plan. It also
+// checks disconnected members.
 func (e *execution) scopeViolations(ctx context.Context) map[string]error {
 	rejected := map[string]error{}
 	for _, member := range e.members {
@@ -148,8 +152,9 @@ func (e *execution) scopeViolations(ctx context.Context) map[string]error {
 
 // validateScope returns an error unless the current definition of a member allows every step of a plan.
 //
-// The group's definition in Clouddriver is not enough: Clouddriver validates only namespaces (KubernetesValidationUtil,
-// 2026.2), its copy of the definition lags behind the members, and it takes no part in a sync.
+// The bridge cannot rely on Clouddriver for this check. Clouddriver validates only namespaces
+// (KubernetesValidationUtil, 2026.2), its copy of the group's definition can be out of date, and it is not involved in
+// a sync.
 func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan) error {
 	account, found := g.Accounts.Find(ctx, member)
 	if !found {
@@ -160,12 +165,13 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 		return nil
 	}
 	for _, step := range p.Steps {
-		// Clouddriver also accepts an empty namespace for the member itself: the resource is cluster-scoped, or it
-		// goes to the default namespace of the member's kubeconfig.
+		// Allow an empty namespace, as Clouddriver does for a single account. The resource is then cluster-scoped, or
+		// it goes to the default namespace of the member's kubeconfig.
 		if namespace := step.Ref.Namespace; namespace != "" && !allowed.allowsNamespace(namespace) {
 			return fmt.Errorf("namespace %.63q is not allowed by the account's namespaces or omitNamespaces", namespace)
 		}
-		// Clouddriver patches the pods of a workload that it enables or disables, whatever the account's kinds are.
+		// Allow traffic patches of any kind. Clouddriver patches the pods of a workload that it enables or disables,
+		// even if the account does not allow pods.
 		if kind := plan.NormalizeKind(step.Ref.Kind); !step.Traffic && !allowed.allowsKind(kind) {
 			return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", kind)
 		}
@@ -173,7 +179,7 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 	return nil
 }
 
-// recordClaims stores the dry run's findings for a member, and adds the claims of the member's plan.
+// recordClaims stores a member's detail, and adds the claims of the member's plan to the rollout's claims.
 func (e *execution) recordClaims(member string, detail *memberDetail) {
 	e.setMemberDetail(member, detail)
 	p := e.plans[member]
@@ -220,7 +226,7 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 		if err != nil {
 			return executionResult{}, err
 		}
-		// The previous owner may have written until now.
+		// Reload the record, because the previous owner may have updated it before the takeover.
 		if r, err = e.g.findRecord(ctx, r.row.ID); err != nil {
 			return executionResult{}, err
 		}
@@ -242,7 +248,8 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 	if e.onRecorded != nil {
 		e.onRecorded()
 	}
-	if len(r.state.Members) == 0 { // Release 0.2.0 recorded a rollout before its dry run.
+	// Start from the beginning. Release 0.2.0 stored a rollout, without members, before its dry run.
+	if len(r.state.Members) == 0 {
 		return e.start(ctx)
 	}
 	claims, deleted, members := e.detail.Claims, e.detail.Deleted, e.detail.Members

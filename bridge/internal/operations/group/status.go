@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// RolloutStatus is a rollout as the admin API shows it. It has no message about a Secret.
+// RolloutStatus describes a rollout for the admin API. It contains no cluster messages that could quote a Secret.
 type RolloutStatus struct {
 	ID, Group, Verb, Target, User string
 	// Execution is the ID of the pipeline execution.

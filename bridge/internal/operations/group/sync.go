@@ -100,7 +100,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	return res, ctx.Err()
 }
 
-// dryRunAll runs only the preflight.
+// dryRunAll dry-runs the plan of every member, without starting a rollout.
 func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 	members := make([]rollout.Member, len(e.members))
 	forEachMember(e.members, func(i int, name string) {
@@ -112,8 +112,8 @@ func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 	return members
 }
 
-// annotateProblems sets the problem of each object that was not synced to a member. The caller of a sync did not supply
-// the manifests, so the problems are redacted.
+// setObjectProblems sets the Problem of each object that was not synced to a member. It uses the redacted reasons,
+// because the caller of a sync did not supply the manifests and must not see their content.
 func (e *execution) setObjectProblems(accounts []AccountSyncResult, state rollout.State) {
 	for _, account := range accounts {
 		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
@@ -166,7 +166,7 @@ func (s *driftDetector) planMember(ctx context.Context, member, id string) (Acco
 	return synced, memberPlan{Plan: p}, err
 }
 
-// commands returns the operations that deploy the object to a member in the same way as the original stage.
+// syncCommands returns the operations that deploy the object to a member in the same way as the original stage.
 func (o *desiredObject) syncCommands(state memberObjectState) (commands []*linkv1.Operation, err error) {
 	op, ref := o.step.Op, o.step.Ref
 	if o.usesSourceCapacity() && !state.missing {

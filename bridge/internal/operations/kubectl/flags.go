@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// credentialFlags select a cluster or an identity. They are rejected, because only the account's agent determines
-// these.
+// credentialFlags lists the flags that select a cluster or an identity. They are rejected, because the account's agent
+// determines the cluster and the identity.
 var credentialFlags = []string{
 	"as", "as-group", "as-uid", "as-user-extra", "certificate-authority", "client-certificate", "client-key", "cluster",
 	"context",
@@ -47,7 +47,7 @@ type flags struct {
 	containers      bool
 	allNamespaces   bool
 
-	// recorded lists the parsed flags as kubectl's --record writes them: in order, with their long names.
+	// recordedFlags lists the parsed flags as kubectl's --record writes them: in order, with their long names.
 	recordedFlags []string
 }
 

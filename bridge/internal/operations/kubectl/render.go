@@ -55,9 +55,9 @@ func ErrorMessage(op *linkv1.Operation, outcome *linkv1.Outcome, err error) stri
 	return strings.TrimPrefix(strings.TrimSpace(text), "error: ")
 }
 
-// IsRetryable reports whether a command was interrupted in a way that makes it safe to run again, which Clouddriver
-// calls JobResult.killed. notStarted means that the error guarantees that the command did not start. A read that timed
-// out is retryable; a mutation is retryable only if it did not start.
+// IsRetryable reports whether an interrupted command is safe to run again. Clouddriver receives the result as
+// JobResult.killed. An interrupted read is retryable, but a mutation is retryable only if it did not start. notStarted
+// is true if the command's error guarantees that it did not start.
 func IsRetryable(mutation bool, outcome *linkv1.Outcome, notStarted bool) bool {
 	if outcome == nil {
 		return notStarted
@@ -175,7 +175,8 @@ func formatFailure(f *linkv1.Failure, isOnly bool) (text string, complete bool) 
 	}
 }
 
-// unknownKindMessage splits token as kubectl does: "CronTab.stable.example.com" is a kind followed by its API group.
+// unknownKindMessage returns kubectl's error for an unknown kind. Like kubectl, it splits a token such as
+// "CronTab.stable.example.com" into a kind and an API group.
 func unknownKindMessage(token string) string {
 	resource, group, grouped := strings.Cut(token, ".")
 	if grouped {

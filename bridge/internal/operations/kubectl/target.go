@@ -51,14 +51,13 @@ func parseTarget(verb string, positional []string) (kinds []string, name string,
 	return kinds, name, nil
 }
 
-// namesMultipleResources reports whether the arguments name more than one resource, as in "KIND A B" or "KIND/A
-// KIND/B".
+// hasMultipleResources reports whether the arguments name more than one resource, as in "KIND A B" or "KIND/A KIND/B".
 func hasMultipleResources(positional []string) bool {
 	return len(positional) > 2 || len(positional) == 2 && strings.Contains(positional[0], "/") &&
 		strings.Contains(positional[1], "/")
 }
 
-// maxResourceNamesBytes limits the size of a multi-resource get after the kind has been repeated for each name.
+// maxResourceNamesBytes limits the estimated size of a get with several names, once each name is expanded to KIND/NAME.
 const maxResourceNamesBytes = 64 << 10
 
 // parseGetMultiple parses "get KIND A B" and "get KIND/A KIND/B".

@@ -22,9 +22,9 @@ const (
 	// lookupInterval is how often sessions are looked up while operations are waiting for a session.
 	lookupInterval = time.Second
 	lookupTimeout  = 3 * time.Second
-	// openTimeout limits how long a peer may take to confirm that a relay is open.
+	// relayOpenTimeout limits how long a peer may take to confirm that a relay is open.
 	relayOpenTimeout = 5 * time.Second
-	// idleTimeout is how long a relay stays open without operations.
+	// relayIdleTimeout is how long a relay stays open without operations.
 	relayIdleTimeout = time.Minute
 	// maxRelays limits the relays that this bridge opens.
 	maxRelays = 10_000
@@ -32,10 +32,10 @@ const (
 
 // Directory lists the other bridges and their sessions. It is implemented by directory.Directory.
 type Directory interface {
-	// This method queries the database for the sessions on other bridges that serve the accounts.
+	// QueryRemoteSessions queries the database for the sessions on other bridges that serve the accounts.
 	QueryRemoteSessions(ctx context.Context, accounts []string) ([]store.Agent, error)
-	// These methods return cached data, without the database: the other bridges, and their sessions that last served an
-	// account.
+	// OtherBridges and RemoteSessions return cached data without querying the database. RemoteSessions returns the
+	// sessions on other bridges that last served an account.
 	OtherBridges() []store.Bridge
 	RemoteSessions(account string) []*store.Agent
 }
@@ -108,12 +108,12 @@ type relay struct {
 	endpoint                 endpoint
 	// agentName is empty if the session was found by asking the other bridge, while the database was unavailable.
 	agentName string
-	// These fields are guarded by Client.mu. open is true while the relay is registered with the router.
+	// These fields are guarded by Client.mu. registered is true while the router has the relay as a session.
 	accounts   map[string]bool
 	registered bool
 }
 
-// key returns the name of the session in the router.
+// routerSessionID returns the session ID under which the relay is registered with the router.
 func (rl *relay) routerSessionID() string { return rl.endpoint.bridgeName + "/" + rl.sessionID }
 
 // trackSession records which accounts a session serves. It returns the session's relay if the relay is new and must be
@@ -142,8 +142,8 @@ func (c *Client) trackSession(s store.Agent) *relay {
 	return rl
 }
 
-// withdrawStale removes accounts from the relays of sessions that no longer serve them. found must contain all sessions
-// of the accounts.
+// withdrawStaleAccounts removes accounts from the relays of sessions that no longer serve them. found must contain all
+// sessions of the accounts.
 func (c *Client) withdrawStaleAccounts(accounts []string, found []store.Agent) {
 	type entry struct{ account, session string }
 	listed, queried := map[entry]bool{}, map[string]bool{}
@@ -236,7 +236,8 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	if err != nil {
 		return nil, err
 	}
-	// Without TakesReturned, a 0.1.0 bridge closes the relay instead of returning an operation.
+	// Set TakesReturned, so that the peer returns an operation that it cannot forward. Without the flag, a 0.1.0 bridge
+	// closes the relay instead.
 	open := &peerv1.OpenRelay{Session: rl.sessionID, TakesReturned: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err
@@ -269,7 +270,7 @@ func (c *Client) unregister(rl *relay) {
 	c.opts.Router.CloseStream(rl.routerSessionID())
 }
 
-// sendFrames sends the router's frames until the relay closes or has been idle for idleTimeout.
+// sendFrames sends the router's frames until the relay closes or has been idle for relayIdleTimeout.
 func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
 	peerv1.RelayResponse], frames *operations.Stream) error {
 	idle := time.NewTicker(relayIdleTimeout / 4)

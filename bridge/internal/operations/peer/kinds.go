@@ -15,7 +15,8 @@ const maxAccountsPerKindsRequest = 100
 // pending.
 type KindsFunc func(account string) (live, pending []string)
 
-// Kinds implements the service.
+// Kinds implements peerv1.PeerServiceServer. It returns the synced and pending kinds of each requested account that
+// this bridge caches.
 func (s *Server) Kinds(_ context.Context, request *peerv1.KindsRequest) (*peerv1.KindsResponse, error) {
 	response := &peerv1.KindsResponse{}
 	for _, account := range request.GetAccounts() {

@@ -8,8 +8,8 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// This file finds sessions without the directory. If agents move while the database is unavailable, only the bridges
-// that they connect to have that information.
+// This file finds sessions by querying the other bridges directly. If an agent moves to another bridge while the
+// database is unavailable, only that bridge has the new session.
 
 // queryPeers queries every other bridge for its sessions that serve the accounts. For a bridge that does not respond,
 // it uses the last known sessions.

@@ -37,7 +37,7 @@ func NewServer(router *operations.Router, sessions LocalSessions, kinds KindsFun
 // Close waits for the goroutines that calls have started. The gRPC server must be stopped first.
 func (s *Server) Close() { s.readers.Wait() }
 
-// Serving implements the service.
+// Serving implements peerv1.PeerServiceServer. It returns this bridge's sessions that serve the requested accounts.
 func (s *Server) Serving(_ context.Context, request *peerv1.ServingRequest) (*peerv1.ServingResponse, error) {
 	response := &peerv1.ServingResponse{}
 	for _, account := range request.GetAccounts() {
@@ -49,7 +49,8 @@ func (s *Server) Serving(_ context.Context, request *peerv1.ServingRequest) (*pe
 	return response, nil
 }
 
-// Relay implements the service.
+// Relay implements peerv1.PeerServiceServer. It forwards frames between a peer bridge and one of this bridge's
+// sessions.
 func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peerv1.RelayResponse]) error {
 	first, err := stream.Recv()
 	if err != nil {

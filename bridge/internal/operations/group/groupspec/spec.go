@@ -21,7 +21,8 @@ import (
 
 const (
 	defaultReadinessTimeout = 3 * time.Minute
-	// defaultLastWaveTimeout is how long Orca waits for a single account. No later wave depends on the last one.
+	// defaultLastWaveTimeout matches how long Orca waits for a single account. It can be long, because no later wave
+	// waits for the last wave.
 	defaultLastWaveTimeout = 30 * time.Minute
 )
 
@@ -36,7 +37,8 @@ type Spec struct {
 	Zones []string
 	// Labels has a pattern for the value of each label that a member must have.
 	Labels map[string]string
-	// Waves are cumulative. An implicit last wave updates the remaining members.
+	// Waves sets the cumulative size of each wave: the number of members that are updated by its end. An implicit last
+	// wave updates the remaining members.
 	Waves []Wave
 	// MaximumFailures is how many members may fail without stopping the rollout.
 	MaximumFailures int
@@ -44,9 +46,10 @@ type Spec struct {
 	SkipAbsent bool
 	// AwaitAbsent is how long a change first waits for disconnected agents.
 	AwaitAbsent time.Duration
-	// Settle is how long the workloads of a wave may take to become ready.
+	// Settle is the readiness timeout: how long the workloads of a wave may take to become ready.
 	Settle time.Duration
-	// LastWaveSettle extends Settle for the last wave. It has no key, and it is zero if "settle" is set.
+	// LastWaveSettle is the longer readiness timeout of the last wave. Users cannot set it. It is zero if the user sets
+	// the "settle" key, so that Settle applies to all waves.
 	LastWaveSettle time.Duration
 }
 
@@ -112,8 +115,9 @@ func (s *Spec) MarkSet(key string) {
 	}
 }
 
-// Validate returns the problems of a spec that is defined along with others. Each error begins with a key. The syntax
-// of account patterns is not checked here, because the configuration has one rule for all of its patterns.
+// Validate returns the problems of the spec. others lists the other groups, whose names must differ. Each error begins
+// with the invalid key. The syntax of account patterns is not checked here, because package config validates all
+// patterns in one place.
 func (s *Spec) Validate(others []Spec) (problems []error) {
 	if !namePattern.MatchString(s.Name) {
 		problems = append(problems,

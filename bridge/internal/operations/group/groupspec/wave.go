@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Wave is how many members are updated by the end of a wave: a number of accounts, or a share from 0 to 1.
+// Wave is the cumulative size of a wave: the number of members that are updated by its end. The size is either a number
+// of accounts or a fraction of all members, from 0 to 1.
 type Wave struct {
 	Accounts int
 	Share    float64
@@ -45,7 +46,7 @@ func (s *Spec) SplitWaves(members []string) (waves [][]string) {
 	return waves
 }
 
-// end returns how many of total members are updated by the end of the wave.
+// cumulativeSize returns how many of total members are updated by the end of the wave.
 func (w Wave) cumulativeSize(total int) int {
 	return min(total, max(1, w.Accounts, int(math.Ceil(w.Share*float64(total)))))
 }

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// MissingDependency returns the earlier step that creates the object whose absence made a dry run of step i fail, such
-// as a namespace or a service account. A dry run creates nothing, so such a failure is not a rejection.
+// MissingDependency checks whether the dry run of step i failed only because an earlier step has not created its object
+// yet, such as a namespace or a service account. If so, it returns that earlier step. A dry run creates nothing, so
+// such a failure does not predict a failure of the real change.
 func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
 	message = strings.ToLower(message)
 	for _, earlier := range p.Steps[:i] {
@@ -22,7 +23,7 @@ func (p *Plan) MissingDependency(i int, message string) (Step, bool) {
 	return Step{}, false
 }
 
-// Definition returns the earlier step that applies the CustomResourceDefinition for the object of step i.
+// FindCRDStep returns the earlier step that applies the CustomResourceDefinition for the object of step i.
 func (p *Plan) FindCRDStep(i int) (Step, bool) {
 	for _, earlier := range p.Steps[:i] {
 		if earlier.Manifest == nil || !earlier.Ref.Is("customResourceDefinition") {

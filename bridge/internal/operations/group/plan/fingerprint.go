@@ -18,7 +18,7 @@ import (
 type Fingerprint struct {
 	Exists bool   `json:"exists,omitempty"`
 	UID    string `json:"uid,omitempty"`
-	// Content is empty if the object has nothing that can be compared.
+	// Content is the hash of the object's content. It is empty if the object has no content that can be compared.
 	Content string `json:"content,omitempty"`
 	// Template is the hash of a controller's pod template. A new template is a new revision.
 	Template string `json:"template,omitempty"`
@@ -40,7 +40,8 @@ func (o Object) Fingerprint() Fingerprint {
 		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 		f.Content, f.Template = hashJSON(withoutReplicas(spec)), hashJSON(spec["template"])
 	case ref.Is("configMap", "secret"):
-		// A controller may fill an empty object, such as a CA bundle or a service account token.
+		// Leave the hash of an empty object unset, because a controller may fill in its data, such as a CA bundle or a
+		// service account token.
 		if len(o.Map("data"))+len(o.Map("binaryData")) > 0 {
 			f.Content = hashJSON([]any{o["data"], o["binaryData"]})
 		}
@@ -69,7 +70,7 @@ func (o Object) comparableContent() map[string]any {
 	return content
 }
 
-// Matches reports whether a live object is still the one that the fingerprint was taken of.
+// Matches reports whether live describes the same object as f, with the same content.
 func (f Fingerprint) Matches(live Fingerprint) bool {
 	return f.Exists == live.Exists && f.UID == live.UID && (f.Content == "" || f.Content == live.Content)
 }
@@ -81,7 +82,7 @@ func withoutReplicas(spec Object) Object {
 }
 
 func hashJSON(value any) string {
-	content, _ := json.Marshal(value) // The value was decoded from JSON. Map keys are sorted.
+	content, _ := json.Marshal(value) // Marshal cannot fail on decoded JSON, and it sorts map keys.
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:12])
 }
@@ -112,7 +113,7 @@ func (o Object) WasAppliedFrom(manifest Object) bool {
 	if applied == nil {
 		return containsFields(map[string]any(o), map[string]any(manifest))
 	}
-	// kubectl adds a namespace and empty annotations before it records a manifest.
+	// Ignore the namespace and empty annotations, which kubectl adds before it records a manifest.
 	normalize := func(o Object) map[string]any {
 		o, metadata := maps.Clone(o), maps.Clone(o.Map("metadata"))
 		delete(metadata, "namespace")
@@ -125,8 +126,8 @@ func (o Object) WasAppliedFrom(manifest Object) bool {
 	return jsonEqual(normalize(applied), normalize(manifest))
 }
 
-// equal reports whether two JSON values are the same, however their numbers are written. An empty object differs from
-// a missing one: an empty selector matches everything.
+// jsonEqual reports whether two decoded JSON values are equal. Numbers are compared by value. An empty object differs
+// from a missing object, because an empty selector matches everything.
 func jsonEqual(a, b any) bool {
 	switch a := a.(type) {
 	case map[string]any:
@@ -149,7 +150,7 @@ func jsonEqual(a, b any) bool {
 	return containsFields(b, a)
 }
 
-// covers reports whether a JSON value has every field of another one.
+// containsFields reports whether actual has every field of want, with the same value.
 func containsFields(actual, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
@@ -172,7 +173,7 @@ func containsFields(actual, want any) bool {
 		}
 		return true
 	case json.Number:
-		// Clouddriver writes a number that it has read from a cluster as 2.0.
+		// Compare numbers by value, because Clouddriver writes 2 as 2.0 if it read the number from a cluster.
 		actual, _ := actual.(json.Number)
 		a, errA := actual.Float64()
 		b, errB := want.Float64()

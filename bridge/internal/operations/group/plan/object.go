@@ -39,7 +39,7 @@ func Decode(content []byte) (Object, error) {
 	return o, nil
 }
 
-// Documents returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
+// DecodeManifests returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.
 func DecodeManifests(manifests []byte) (objects []Object, err error) {
 	const bufferBytes = 4096
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), bufferBytes)
@@ -63,8 +63,8 @@ func DecodeManifests(manifests []byte) (objects []Object, err error) {
 	}
 }
 
-// flatten appends an object, or the items of a list. As in kubectl, an item that has neither an apiVersion nor a kind
-// inherits both from its list, such as a SecretList.
+// appendFlattened appends o to objects. If o is a list, it appends the list's items instead. As in kubectl, an item
+// that has neither an apiVersion nor a kind inherits both from its list, such as a SecretList.
 func appendFlattened(objects []Object, o Object, apiVersion, kind string) (_ []Object, err error) {
 	if o != nil && o.Text("apiVersion") == "" && o.Text("kind") == "" {
 		o["apiVersion"], o["kind"] = apiVersion, kind
@@ -104,7 +104,7 @@ func (o Object) Text(field string) string {
 // Annotation returns the value of an annotation, or "".
 func (o Object) Annotation(name string) string { return o.Map("metadata", "annotations").Text(name) }
 
-// Labels returns the labels.
+// Labels returns a copy of the object's metadata.labels.
 func (o Object) Labels() map[string]string {
 	labels, fields := map[string]string{}, o.Map("metadata", "labels")
 	for name := range fields {
@@ -132,7 +132,7 @@ func (o Object) Content() Object {
 
 // LastApplied returns the manifest that kubectl last applied to a live object, or nil.
 func (o Object) LastApplied() Object {
-	manifest, _ := Decode([]byte(o.Annotation(LastAppliedAnnotation))) // Without the annotation, it is nil.
+	manifest, _ := Decode([]byte(o.Annotation(LastAppliedAnnotation))) // A missing or invalid annotation yields nil.
 	return manifest
 }
 
@@ -157,8 +157,8 @@ func (o Object) WithReplicas(replicas int64) Object {
 	return changed
 }
 
-// generateName gives a manifest with only a generateName the name that an API server might choose, and reports whether
-// it did.
+// generateName sets metadata.name if the manifest has only metadata.generateName, and reports whether it did. The name
+// has the API server's format, but its suffix is derived from seed.
 func (o Object) generateName(seed string) bool {
 	const (
 		alphabet     = "bcdfghjklmnpqrstvwxz2456789"

@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// source is the input of an apply, a create or a replace.
+// manifestInput is the input of an apply, a create or a replace.
 type manifestInput struct {
 	manifests           []byte
 	namespace, selector string
@@ -32,7 +32,8 @@ func Manifests(op *linkv1.Operation) []byte {
 	return s.manifests
 }
 
-// WithManifest returns a copy of an apply, a create or a replace that has another manifest.
+// WithManifest returns a copy of an apply, create or replace operation in which manifest replaces the original
+// manifests.
 func WithManifest(op *linkv1.Operation, manifest Object) (*linkv1.Operation, error) {
 	content, err := json.Marshal(manifest)
 	op = proto.CloneOf(op)

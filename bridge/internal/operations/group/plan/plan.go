@@ -24,8 +24,9 @@ type Plan struct {
 	Steps    []Step
 	// Digest identifies the commands.
 	Digest string
-	// Claims maps the keys of the objects that the plan changes to a digest of the change. Two rollouts conflict if
-	// they claim the same key, unless both have the same non-empty digest: many pipelines apply one Namespace.
+	// Claims maps the key of each object that the plan changes to a digest of the change. Two rollouts conflict if they
+	// claim the same key. Claims with the same non-empty digest do not conflict, because many pipelines apply the same
+	// Namespace.
 	Claims map[string]string
 }
 
@@ -34,13 +35,14 @@ type Step struct {
 	Op *linkv1.Operation
 	// Command is the index of the command that the step is part of.
 	Command int
-	// Ref has no name for a delete by selector.
+	// Ref identifies the object that the step changes. Its name is empty for a delete by selector.
 	Ref Ref
 	// Manifest is set for apply, create and replace.
 	Manifest Object
 	// Recreate is set on both steps of a delete that is followed by an apply of the same object.
 	Recreate bool
-	// Traffic is set on the pod patches that follow the patch of a workload when it is enabled or disabled.
+	// Traffic is true for the pod label patches that Clouddriver sends after it patches a workload to enable or disable
+	// its traffic.
 	Traffic bool
 	// Secret reports that the cluster's messages about the step may quote a Secret.
 	Secret bool
@@ -87,7 +89,7 @@ func (p *Plan) addStep(step Step) {
 	p.Steps = append(p.Steps, step)
 }
 
-// split returns the steps of one command.
+// splitIntoSteps returns the steps of one command, one for each manifest.
 func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error) {
 	source, hasManifests := manifestsOf(op)
 	if !hasManifests {
@@ -102,7 +104,7 @@ func splitIntoSteps(op *linkv1.Operation, seed string) (steps []Step, err error)
 	if err != nil {
 		return nil, err
 	}
-	// A single JSON object, which is what Clouddriver sends, reaches the members byte for byte.
+	// Forward a single JSON object unchanged instead of re-encoding it. That is the form that Clouddriver sends.
 	verbatim := len(documents) == 1 && isSingleJSONObject(source.manifests)
 	for i, manifest := range documents {
 		if !selector.Matches(labels.Set(manifest.Labels())) {
@@ -128,8 +130,8 @@ func isSingleJSONObject(manifests []byte) bool {
 	return json.Unmarshal(manifests, &fields) == nil && fields["items"] == nil
 }
 
-// namedRef returns the object that an operation without manifests changes. An unknown operation is an error, so that a
-// new operation cannot bypass the checks of a rollout.
+// targetRef returns the object that an operation without manifests changes. It returns an error for an unknown
+// operation, so that a new operation cannot bypass the checks of a rollout.
 func targetRef(op *linkv1.Operation) (Ref, error) {
 	var named interface {
 		GetKind() string
@@ -182,7 +184,8 @@ func (p *Plan) claims() map[string]string {
 			digest = hashJSON([]any{step.Ref.Name, step.Manifest.Content()})
 		}
 		AddClaim(claims, step.Ref.Key(), digest)
-		// A new version of a ReplicaSet or ConfigMap supersedes a rollout of the previous version.
+		// Also claim the unversioned name, so that a rollout of a new ReplicaSet or ConfigMap version supersedes a
+		// rollout of the previous version.
 		if base := step.Ref; step.Manifest.IsVersioned() {
 			base.Name = step.Manifest.Annotation(artifactNameAnnotation)
 			AddClaim(claims, base.Key(), digest)
@@ -191,7 +194,8 @@ func (p *Plan) claims() map[string]string {
 	return claims
 }
 
-// AddClaim adds a claim. A key that is claimed with different digests conflicts with every other rollout.
+// AddClaim adds a claim on key to claims. If key is already claimed with a different digest, it clears the digest, so
+// that the claim conflicts with any other rollout's claim on that key.
 func AddClaim(claims map[string]string, key, digest string) {
 	if existing, found := claims[key]; found && existing != digest {
 		digest = ""
@@ -199,7 +203,7 @@ func AddClaim(claims map[string]string, key, digest string) {
 	claims[key] = digest
 }
 
-// Conflict reports whether two rollouts change the same object in different ways.
+// ClaimsConflict reports whether the claims of two rollouts change the same object in different ways.
 func ClaimsConflict(a, b map[string]string) bool {
 	for key, digest := range a {
 		if other, found := b[key]; found && (digest == "" || digest != other) {

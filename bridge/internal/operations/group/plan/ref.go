@@ -14,13 +14,13 @@ type Ref struct {
 	Name      string `json:"name"`
 }
 
-// Key identifies the object however its kind is spelled, such as "deployment/shop/web" or
-// "service.serving.knative.dev/shop/web".
+// Key returns an identifier of the object that is the same for all spellings of its kind, such as "deployment/shop/web"
+// or "service.serving.knative.dev/shop/web".
 func (r Ref) Key() string {
 	return strings.ToLower(NormalizeKind(r.Kind)) + "/" + r.Namespace + "/" + r.Name
 }
 
-// String returns the object as messages name it, such as "deployment web".
+// String returns the kind and name for use in messages, such as "deployment web".
 func (r Ref) String() string { return NormalizeKind(r.Kind) + " " + r.Name }
 
 // Is reports whether the object has one of the kinds, which are written as Clouddriver writes them.
@@ -29,10 +29,10 @@ func (r Ref) Is(kinds ...string) bool { return slices.Contains(kinds, NormalizeK
 // IsController reports whether the object keeps pods running from a template.
 func (r Ref) IsController() bool { return r.Is("deployment", "replicaSet", "statefulSet", "daemonSet") }
 
-// RunsOnce reports whether creating the object again would repeat its work.
+// RunsOnce reports whether the object is a Job or a Pod. Creating such an object again would repeat its work.
 func (r Ref) RunsOnce() bool { return r.Is("job", "pod") }
 
-// IsWorkload reports whether a rollout waits for the object to become healthy.
+// IsWorkload reports whether the object runs pods or is a Pod. A rollout waits for workloads to become healthy.
 func (r Ref) IsWorkload() bool { return r.IsController() || r.RunsOnce() }
 
 // NormalizeKind returns Clouddriver's name for a kind: "deploy", "deployments" and "Deployment.apps" all become

@@ -21,7 +21,8 @@ type Apply struct {
 type Check struct {
 	Member  string
 	Timeout time.Duration
-	// Verify reports that time has passed since the change, so every object of the change must be read again.
+	// Verify is true if every object of the change must be read again, not only the workloads, because time has passed
+	// since the apply.
 	Verify bool
 }
 
@@ -50,10 +51,10 @@ func (Save) action()   {}
 func (Replan) action() {}
 func (Finish) action() {}
 
-// Verdict classifies the result of an action on a member.
+// ResultCode classifies the result of an action on a member. It is the type of Result.Verdict.
 type ResultCode int
 
-// The verdicts. The zero value is a failure.
+// The result codes. The zero value is Failure.
 const (
 	Failure ResultCode = iota
 	Success
@@ -62,8 +63,8 @@ const (
 	// Conflict means that another writer changed an object of the rollout. It stops the rollout regardless of
 	// Config.MaxFailures.
 	Conflict
-	// Defer means that an Apply changed nothing, because Machine.MayChange was false just before its first change. The
-	// machine starts it again when it may.
+	// Defer means that an Apply changed nothing, because Machine.MayChange returned false just before the first change.
+	// The machine repeats the Apply once changes are allowed again.
 	Defer
 )
 
@@ -82,7 +83,7 @@ type Signals struct {
 	Stop string
 	// BlockedBy is the ID of an older rollout of the same objects that may still change members.
 	BlockedBy string
-	// Polled reports whether Orca has ever polled the rollout's task, and PollAge how long ago it last did.
+	// Polled is true if Orca has ever polled the rollout's task. PollAge is the time since the last poll.
 	Polled  bool
 	PollAge time.Duration
 }

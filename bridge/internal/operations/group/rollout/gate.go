@@ -7,32 +7,36 @@ import (
 )
 
 const (
-	// PollTTL is how long a poll by Orca allows changes. Orca polls every five seconds.
+	// PollTTL is how long after Orca's last poll of the task a rollout may still change members. Orca polls every five
+	// seconds.
 	PollTTL = 10 * time.Second
 	// AbandonTimeout is how long a rollout waits for the next poll. Orca can take ten minutes to resume a task whose
 	// worker died.
 	AbandonTimeout = 15 * time.Minute
-	// maxFastWaveDuration is the longest wave after which the next wave starts without waiting for a new poll. After a
-	// longer wave, that wait costs little and rules out a cancellation during the wave.
+	// maxFastWaveDuration determines whether the next wave waits for a new poll from Orca. After a wave that took
+	// longer, the next wave waits. That delay is comparatively small, and the poll proves that the pipeline was not
+	// canceled during the wave.
 	maxFastWaveDuration = 3 * time.Second
 	// healthTTL is how long a member counts as healthy without another check.
 	healthTTL = 2 * time.Second
-	// verificationTTL is how long a round of checks of earlier waves allows changes. A member can get its change long
-	// after its wave started: after a pause, a database outage or a takeover, or in a wave above Config.MaxConcurrent.
+	// verificationTTL is how long members may be changed after the earlier waves were last verified as healthy. The
+	// limit is needed because a member can be changed long after its wave started: after a pause, a database outage or
+	// a takeover, or in a wave with more than Config.MaxConcurrent members.
 	verificationTTL = 10 * time.Second
 	// planTTL is how long plans stay valid while the rollout waits.
 	planTTL = 10 * time.Second
 )
 
-// gate is the state of the conditions for the next wave.
+// waveGate holds the state that determines when the next wave may start.
 type waveGate struct {
 	createdAt time.Time
-	// waveStartedAt and waveEndedAt are zero if this owner has not seen the event for the current wave.
+	// waveStartedAt and waveEndedAt are the start and end of the current wave. Each is zero if it has not happened
+	// since this machine was created.
 	waveStartedAt, waveEndedAt time.Time
-	// verifyFrom is the start of the current round of checks of earlier members, and verifiedAt the end of the last
-	// round.
+	// minHealthyAt is set while the earlier waves are being verified: their members must have passed a health check
+	// after this time. verifiedAt is when the last verification finished.
 	minHealthyAt, verifiedAt time.Time
-	// stalePlans reports that the rollout has waited since its plans were made.
+	// stalePlans is true if the rollout has been delayed since its plans were made, so that they may be out of date.
 	stalePlans bool
 	waveCount  int
 }
@@ -50,7 +54,7 @@ func (m *Machine) MayChange(now time.Time) bool {
 	return !m.state.Stopping && m.signalsAllowChange(now)
 }
 
-// mayChange reports whether the latest signals allow a change of a member.
+// signalsAllowChange reports whether the latest signals from the journal allow a member to be changed.
 func (m *Machine) signalsAllowChange(now time.Time) bool {
 	return m.journal.hasLease(now) && m.journal.signals.BlockedBy == "" && !m.isPaused(now)
 }
@@ -80,7 +84,8 @@ func (m *Machine) updateWaitReason(now time.Time) {
 	case m.journal.signals.BlockedBy != "":
 		reason = "waiting for the older rollout " + m.journal.signals.BlockedBy + " to stop"
 		m.gate.stalePlans = true
-	case m.isPaused(now) && m.journal.signals.PollAge > PollTTL: // Otherwise, the signals may only be outdated.
+	case m.isPaused(now) && m.journal.signals.PollAge > PollTTL:
+		// Check PollAge too, because isPaused is also true if the signals are merely stale.
 		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
 			"or Orca is restarting"
 	}
@@ -145,11 +150,12 @@ func (m *Machine) mayApply(now time.Time) (checks []Action, ok bool) {
 	return checks, ok
 }
 
-// verify checks the members before a wave again. A member can crash, or be repaired by hand, after it was healthy.
+// verifyEarlierWaves reports whether the members before the given wave have passed a recent health check. Otherwise, it
+// returns the checks to start. The checks are repeated because a healthy member can later crash or be repaired by hand.
 func (m *Machine) verifyEarlierWaves(now time.Time, wave int) (actions []Action, verified bool) {
 	g := &m.gate
 	if slices.ContainsFunc(m.state.Members, func(e Member) bool { return e.Wave < wave && e.Phase == Progressing }) {
-		// The other members' results would be outdated by the time that this member is healthy.
+		// Wait for the progressing member first. Checks of the other members would be stale by the time it is healthy.
 		g.minHealthyAt = time.Time{}
 		return nil, false
 	}
@@ -172,9 +178,9 @@ func (m *Machine) verifyEarlierWaves(now time.Time, wave int) (actions []Action,
 	return actions, verified
 }
 
-// awaitsPreviousOwner reports whether a change that an earlier owner started may still reach a member. That owner can
-// be alive and within its lease. The rollout must not end until then, because a newer rollout would stop waiting and
-// be overwritten.
+// mustWaitForPreviousOwner reports whether a change that an earlier owner started may still reach a member, because
+// that owner may be alive and within its lease. The rollout must not end while this is true. Otherwise, a newer rollout
+// would proceed, and the late change would overwrite it.
 func (m *Machine) mustWaitForPreviousOwner(now time.Time) bool {
 	return now.Sub(m.gate.createdAt) < HeartbeatTimeout &&
 		slices.ContainsFunc(m.runtime, func(w memberRuntime) bool { return w.mayBeInFlight })

@@ -7,30 +7,30 @@ const (
 	TickInterval = 250 * time.Millisecond
 	// heartbeatInterval is how often an owner writes to the journal, and so how soon it sees a stop request.
 	heartbeatInterval = time.Second
-	// LeaseTTL is how long a journal write allows changes.
+	// LeaseTTL is how long after a successful journal write the owner may start changes.
 	LeaseTTL = 10 * time.Second
-	// SilenceTimeout is how long an owner must have been silent before a newer rollout stops waiting for it. It leaves
-	// time for the changes that the owner started within its lease.
+	// HeartbeatTimeout is how long a newer rollout waits for an older rollout whose owner has stopped writing to the
+	// journal. It exceeds LeaseTTL, so that changes started within the lease have time to finish.
 	HeartbeatTimeout = 45 * time.Second
-	// JournalTimeout is how long a rollout waits for an unavailable database, and firstWriteTimeout how long it waits
-	// before it has ever reached the journal.
+	// JournalOutageTimeout is how long a rollout waits for an unavailable database. firstWriteTimeout applies instead
+	// if the rollout has never been written to the journal.
 	JournalOutageTimeout = 5 * time.Minute
 	firstWriteTimeout    = time.Minute
 )
 
-// journal tracks which version of the state has been saved. Every change of the state increments version.
+// journalState tracks which version of the state has been saved. Every change of the state increments version.
 type journalState struct {
 	version, savedVersion int
 	// requiredVersion is the version that must be saved before the rollout continues.
 	requiredVersion int
-	// resumed reports that an earlier owner has reached the journal.
+	// resumed is true if an earlier owner has already written the rollout to the journal.
 	resumed bool
 
 	saveInFlight bool
 	sentVersion  int
 	sentAt       time.Time
 
-	// leaseFrom is when the last successful write was sent.
+	// leaseStartedAt is when the last successful write was sent.
 	leaseStartedAt time.Time
 	signals        Signals
 	polledAt       time.Time
@@ -54,17 +54,19 @@ func (j *journalState) isUnavailable(now time.Time) bool {
 	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.outageTimeout()
 }
 
-// record saves the state when a write is due, and finishes an ended rollout once its state is saved.
+// saveOrFinish returns a Save action if a journal write is due. It returns Finish once the final state is saved or
+// saving is abandoned.
 func (m *Machine) saveOrFinish(now time.Time) []Action {
 	j := &m.journal
 	if j.saveInFlight {
 		return nil
 	}
-	// A rejection changed nothing, so its caller does not wait for the database.
+	// Do not retry the save of a rejected rollout. It changed nothing, so its caller need not wait for the database.
 	gaveUp := j.isUnavailable(now) || m.state.Outcome == Rejected && j.lastError != ""
 	if m.state.Outcome != Running && (j.savedVersion == j.version || gaveUp) {
 		if j.savedVersion != j.version && m.state.Outcome == Partial {
-			// Without a saved state, later pipeline stages could not exclude the failed members.
+			// Turn the partial success into a failure. Without the saved state, later pipeline stages could not exclude
+			// the failed members.
 			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError
 		}
 		m.finished = true
@@ -96,8 +98,8 @@ func (m *Machine) Saved(s Signals) {
 	}
 }
 
-// SaveFailed reports that a Save failed or that its result is unknown. An owner that learns that another bridge took
-// the rollout over discards its machine instead.
+// SaveFailed reports that a Save failed or that its result is unknown. If another bridge has taken over the rollout,
+// the caller must discard the machine instead.
 func (m *Machine) SaveFailed(now time.Time, reason string) {
 	j := &m.journal
 	j.saveInFlight, j.lastError = false, reason

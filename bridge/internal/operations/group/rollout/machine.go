@@ -9,23 +9,25 @@ type Config struct {
 	MaxFailures int
 	// MaxConcurrent limits the dry runs, and the applies, that are in flight.
 	MaxConcurrent int
-	// HealthTimeout is how long a member may take to become healthy, and LastWaveTimeout the same in the last wave.
-	// Zero turns the check off.
+	// HealthTimeout is how long a member may take to become healthy. LastWaveTimeout replaces it in the last wave. Zero
+	// disables the health check.
 	HealthTimeout, LastWaveTimeout time.Duration
-	// Replan reports that the plans depend on live state, so each wave needs new ones. PlannedWave is the wave for
-	// which the current plans were just made.
+	// Replan is true if each wave needs new plans, because the plans depend on the current state of the clusters.
+	// PlannedWave is the wave for which the current plans were made.
 	Replan      bool
 	PlannedWave int
 }
 
-// Machine is one owner's view of a rollout. It is not safe for concurrent use.
+// Machine is the state machine of one rollout. Each owner of the rollout creates its own Machine. It is not safe for
+// concurrent use.
 type Machine struct {
 	cfg         Config
 	state       State
 	indexByName map[string]int
-	// work has one entry for each member of the state.
+	// runtime has one entry for each element of state.Members, at the same index.
 	runtime []memberRuntime
-	// rejected reports that a member failed before the dry run, which then does not start.
+	// failedBeforeDryRun is true if a member had already failed when the machine was created. No dry run starts in that
+	// case.
 	failedBeforeDryRun bool
 	dryRunPassed       bool
 	finished           bool
@@ -33,11 +35,11 @@ type Machine struct {
 	gate               waveGate
 }
 
-// memberWork is this owner's in-memory state for a member, which is not in the journal.
+// memberRuntime is the in-memory state of a member, which is not stored in the journal.
 type memberRuntime struct {
 	// busy reports that an action on the member is in flight.
 	busy bool
-	// passed reports that the member accepted the dry run.
+	// dryRunPassed is true if the member accepted the dry run.
 	dryRunPassed bool
 	// resumed reports that an earlier owner marked the member as applying.
 	resumed bool
@@ -59,7 +61,8 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	m := newMachine(now, cfg, state)
 	m.dryRunPassed, m.journal.resumed = true, true
-	// An owner requests new plans only after it has waited for the owners before it.
+	// After a replan, no change to a failed member can still be in flight, because an owner requests new plans only
+	// after it has waited for all earlier owners.
 	replanned := cfg.PlannedWave > state.Started
 	for i, member := range m.state.Members {
 		m.runtime[i].resumed = member.Phase == Applying
@@ -100,7 +103,7 @@ func (m *Machine) Next(now time.Time) (actions []Action) {
 	return append(actions, m.saveOrFinish(now)...)
 }
 
-// Stop starts no further change. The rollout ends when the changes in flight have ended.
+// Stop prevents further changes from starting. The rollout ends when the changes in flight have finished.
 func (m *Machine) Stop(reason string) {
 	if m.state.Outcome == Running && !m.state.Stopping {
 		m.state.Stopping, m.state.Reason = true, reason
@@ -188,7 +191,7 @@ func (m *Machine) healthTimeout(i int) time.Duration {
 	return m.cfg.HealthTimeout
 }
 
-// inFlight returns the number of members in a phase that have an action in flight.
+// countInFlight returns the number of members in a phase that have an action in flight.
 func (m *Machine) countInFlight(phase Phase) (n int) {
 	for i, member := range m.state.Members {
 		if member.Phase == phase && m.runtime[i].busy {
@@ -251,7 +254,8 @@ func (m *Machine) advance(now time.Time) []Action {
 	}
 	switch {
 	case !m.journal.hasLease(now):
-		// The rollout may have been superseded, and its state must not become the group's desired state then.
+		// Do not finish without a lease. A newer rollout may have superseded this rollout, whose manifests must then
+		// not become the desired state.
 	case m.mustWaitForPreviousOwner(now):
 	case m.state.Count(Healthy, Applied) == 0:
 		m.end(Stopped)

@@ -9,7 +9,7 @@ import (
 // maxListedMembers limits the members that a message lists.
 const maxListedMembers = 20
 
-// Error returns the message for a rollout that did not succeed. With detailed, the message may quote Secrets.
+// Error returns the message for a rollout that did not succeed. If detailed is true, the message may quote Secrets.
 func (s State) Error(detailed bool) string {
 	var summary string
 	switch failed := s.Count(Failed); {
@@ -77,7 +77,7 @@ func (s State) Progress() string {
 	return line
 }
 
-// list returns a colon and one line for each member in a phase, or nothing if there is no such member.
+// formatMembers formats the name and reason of each member in a phase with FormatList.
 func (s State) formatMembers(phase Phase, detailed bool) string {
 	var lines []string
 	for _, m := range s.Members {
@@ -92,7 +92,8 @@ func (s State) formatMembers(phase Phase, detailed bool) string {
 	return FormatList(lines)
 }
 
-// List returns a colon and the first lines, indented, or nothing if there are no lines.
+// FormatList formats lines as a suffix for a message: a colon, followed by at most maxListedMembers indented lines. It
+// returns "" if there are no lines.
 func FormatList(lines []string) string {
 	if len(lines) == 0 {
 		return ""

@@ -38,7 +38,8 @@ func (o Outcome) Succeeded() bool { return o == Complete || o == Partial }
 type Problem struct {
 	// Reason can be stored and shown to anyone.
 	Reason string `json:"reason,omitempty"`
-	// Detail replaces Reason for the caller who supplied the manifests. It may quote a Secret and is never stored.
+	// Detail is the unredacted form of Reason, shown only to the caller who supplied the manifests. It may quote a
+	// Secret and is never stored.
 	Detail string `json:"-"`
 }
 
@@ -47,7 +48,7 @@ type Member struct {
 	Problem
 
 	Name string `json:"name"`
-	// Wave counts from 1. It is 0 for a member that is in no wave.
+	// Wave is the number of the member's wave, starting at 1. It is 0 if the member is in no wave.
 	Wave  int   `json:"wave,omitempty"`
 	Phase Phase `json:"phase"`
 	// Changed reports whether the member has, or may have, at least a part of the change.
