@@ -93,12 +93,12 @@ func (r *Registry) Clear(ctx context.Context, name string) (int, error) {
 
 // Resume undoes a release or a pause, so that the agent that declares the account can attach it again. It reports
 // whether the account was released or paused.
-func (r *Registry) UndoRelease(ctx context.Context, name string) (found bool, err error) {
+func (r *Registry) Resume(ctx context.Context, name string) (found bool, err error) {
 	paused, err := r.unpause(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	if found, err = r.opts.Store.UndoRelease(ctx, name); err != nil || !found {
+	if found, err = r.opts.Store.Resume(ctx, name); err != nil || !found {
 		return paused || found, err
 	}
 	r.mu.Lock()

@@ -47,7 +47,7 @@ func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duratio
 }
 
 // UndoRelease undoes ReleaseAccount, and reports whether the account was released.
-func (s *Store) UndoRelease(ctx context.Context, account string) (bool, error) {
+func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
 		return false, fmt.Errorf("cannot resume account %q: %w", account, err)

@@ -168,7 +168,7 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 			"); run the rollback again"}, nil
 	}
 	if a.Prepared {
-		if _, err := s.opts.Registry.UndoRelease(ctx, a.Account); err != nil {
+		if _, err := s.opts.Registry.Resume(ctx, a.Account); err != nil {
 			return Result{}, err
 		}
 	}

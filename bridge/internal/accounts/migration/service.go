@@ -30,7 +30,7 @@ func isCreatedByWave(row store.DynamicAccount) bool {
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Released() map[string]time.Time
-	UndoRelease(ctx context.Context, name string) (found bool, err error)
+	Resume(ctx context.Context, name string) (found bool, err error)
 }
 
 // Options configures a Service.
@@ -250,7 +250,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 		}
 	}
 	if record.Prepared && !prepare { // An interrupted call prepared the account.
-		if _, err := s.opts.Registry.UndoRelease(ctx, step.Name); err != nil {
+		if _, err := s.opts.Registry.Resume(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
 		record.Prepared = false
@@ -267,7 +267,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 	if err != nil {
 		// Someone else created the account, so its caching must not wait for this wave.
 		if record.Prepared && errors.Is(err, dynamic.ErrExists) {
-			if _, err := s.opts.Registry.UndoRelease(ctx, step.Name); err != nil {
+			if _, err := s.opts.Registry.Resume(ctx, step.Name); err != nil {
 				return Result{}, err
 			}
 		}
@@ -310,7 +310,7 @@ func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error)
 	if err != nil || !ok {
 		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
 	}
-	if _, err := s.opts.Registry.UndoRelease(ctx, name); err != nil {
+	if _, err := s.opts.Registry.Resume(ctx, name); err != nil {
 		return Result{}, err
 	}
 	record.Prepared = false

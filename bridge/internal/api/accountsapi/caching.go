@@ -29,7 +29,7 @@ type CachingRegistry interface {
 	Pause(ctx context.Context, name string) (found bool, err error)
 	// Release returns an account to Clouddriver's own polling. Resume undoes a release or a pause.
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
-	UndoRelease(ctx context.Context, name string) (found bool, err error)
+	Resume(ctx context.Context, name string) (found bool, err error)
 }
 
 // CacheControl serves the admin API procedures that pause, resume, resync and release accounts.
@@ -89,7 +89,7 @@ func (c *CacheControl) PauseAccount(ctx context.Context,
 func (c *CacheControl) ResumeAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
 	name := r.Msg.GetName()
-	found, err := c.Registry.UndoRelease(ctx, name)
+	found, err := c.Registry.Resume(ctx, name)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
