@@ -46,7 +46,7 @@ func (s *Store) RecentlyReleasedAccount(ctx context.Context, maxAge time.Duratio
 	return account, nil
 }
 
-// UndoRelease undoes ReleaseAccount, and reports whether the account was released.
+// Resume undoes ReleaseAccount, and reports whether the account was released.
 func (s *Store) Resume(ctx context.Context, account string) (bool, error) {
 	n, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_release WHERE account = ?`, account)
 	if err != nil {
