@@ -25,10 +25,10 @@ import (
 type completer func(ctx context.Context, args []string) ([]cobra.Completion, error)
 
 // completers looks up completion candidates in the bridge and the kubeconfig.
-type completers struct{ *cmdutil.Options }
+type completionProvider struct{ *cmdutil.Options }
 
 // registerCompletions adds shell completion for the arguments and flags of a command.
-func (o completers) registerCompletions(c *cobra.Command) {
+func (o completionProvider) registerCompletions(c *cobra.Command) {
 	path := strings.TrimPrefix(c.CommandPath(), "fairlead ")
 	if complete := o.argumentCompleter(path); complete != nil {
 		c.ValidArgsFunction = completionFunc(complete, false)
@@ -51,34 +51,34 @@ func (o completers) registerCompletions(c *cobra.Command) {
 	}
 }
 
-func (o completers) argumentCompleter(path string) completer {
+func (o completionProvider) argumentCompleter(path string) completer {
 	switch path {
 	case "account show", "account pause", "account release", "account resync":
-		return byPosition(o.completeAccounts)
+		return positionalCompleter(o.completeAccounts)
 	case "account list", "account remove", "account evict", "account resume", "freeze", "uninstall":
-		return withoutRepeats(o.completeAccounts)
+		return variadicCompleter(o.completeAccounts)
 	case "account activate", "account deactivate", "account delete", "account seal", "account unseal",
 		"account dynamic":
-		return withoutRepeats(o.completeDynamicAccounts)
+		return variadicCompleter(o.completeDynamicAccounts)
 	case "account add":
-		return byPosition(o.completeDynamicAccounts)
+		return positionalCompleter(o.completeDynamicAccounts)
 	case "group show", "group status", "group sync", "group abort", "group set", "group delete":
-		return byPosition(o.completeGroups)
+		return positionalCompleter(o.completeGroups)
 	case "kubectl":
-		return byPosition(o.completeAccountsAndGroups)
+		return positionalCompleter(o.completeAccountsAndGroups)
 	case "operations show":
-		return byPosition(o.completeOperations)
+		return positionalCompleter(o.completeOperations)
 	case "operations mode":
-		return byPosition(o.completeAccounts, oneOf("failover", "distributed", "default"))
+		return positionalCompleter(o.completeAccounts, staticCompleter("failover", "distributed", "default"))
 	case "token revoke":
-		return byPosition(o.completeTokens)
+		return positionalCompleter(o.completeTokens)
 	case "unfreeze":
-		return withoutRepeats(o.completeFreezes)
+		return variadicCompleter(o.completeFreezes)
 	}
 	return nil
 }
 
-func (o completers) flagCompleter(path, flag string) completer {
+func (o completionProvider) flagCompleter(path, flag string) completer {
 	switch flag {
 	case "account", "accounts", "except":
 		return o.completeAccounts
@@ -89,18 +89,18 @@ func (o completers) flagCompleter(path, flag string) completer {
 	case "kind":
 		return o.completeKinds
 	case "role":
-		return oneOf(strings.Split(identity.RoleNames, ", ")...)
+		return staticCompleter(strings.Split(identity.RoleNames, ", ")...)
 	case "rbac", "rights":
-		return oneOf(join.RBACLevels...)
+		return staticCompleter(join.RBACLevels...)
 	case "outcome":
-		return oneOf(operationscmd.Outcomes()...)
+		return staticCompleter(operationscmd.Outcomes()...)
 	case "verb":
-		return oneOf(operationVerbs()...)
+		return staticCompleter(operationVerbs()...)
 	case "state":
 		if path == "account dynamic" {
-			return oneOf(accountcmd.DynamicStates()...)
+			return staticCompleter(accountcmd.DynamicStates()...)
 		}
-		return oneOf(accountcmd.States()...)
+		return staticCompleter(accountcmd.StateFilterValues()...)
 	}
 	return nil
 }
@@ -118,14 +118,14 @@ func completionFunc(complete completer, isList bool) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		var completions []cobra.Completion
-		for _, candidate := range excluding(candidates, strings.Split(typed, ",")) {
+		for _, candidate := range excludeCandidates(candidates, strings.Split(typed, ",")) {
 			completions = append(completions, typed+candidate)
 		}
 		return completions, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 	}
 }
 
-func excluding(candidates []cobra.Completion, names []string) []cobra.Completion {
+func excludeCandidates(candidates []cobra.Completion, names []string) []cobra.Completion {
 	return slices.DeleteFunc(slices.Clone(candidates), func(candidate cobra.Completion) bool {
 		name, _, _ := strings.Cut(candidate, "\t")
 		return slices.Contains(names, name)
@@ -133,7 +133,7 @@ func excluding(candidates []cobra.Completion, names []string) []cobra.Completion
 }
 
 // byPosition completes each argument with the completer at its position.
-func byPosition(completers ...completer) completer {
+func positionalCompleter(completers ...completer) completer {
 	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
 		if len(args) >= len(completers) {
 			return nil, nil
@@ -143,23 +143,23 @@ func byPosition(completers ...completer) completer {
 }
 
 // withoutRepeats completes any number of arguments, and omits those that were already typed.
-func withoutRepeats(complete completer) completer {
+func variadicCompleter(complete completer) completer {
 	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
 		candidates, err := complete(ctx, args)
-		return excluding(candidates, args), err
+		return excludeCandidates(candidates, args), err
 	}
 }
 
-func oneOf(values ...string) completer {
+func staticCompleter(values ...string) completer {
 	return func(context.Context, []string) ([]cobra.Completion, error) { return values, nil }
 }
 
 // describedAs returns a candidate with a description. Either can contain text from an agent or a cluster.
-func describedAs(name, description string) cobra.Completion {
+func candidateWithDescription(name, description string) cobra.Completion {
 	return cobra.CompletionWithDesc(output.OneLine(name), output.OneLine(description))
 }
 
-func (o completers) completeContexts(context.Context, []string) ([]cobra.Completion, error) {
+func (o completionProvider) completeContexts(context.Context, []string) ([]cobra.Completion, error) {
 	selection, err := o.Kube.Selection()
 	if err != nil {
 		return nil, err
@@ -167,88 +167,92 @@ func (o completers) completeContexts(context.Context, []string) ([]cobra.Complet
 	return discovery.Contexts(selection.Kubeconfig)
 }
 
-func (o completers) completeAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListAccounts, &adminv1.ListAccountsRequest{})
+func (o completionProvider) completeAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListAccounts,
+		&adminv1.ListAccountsRequest{})
 	return output.Names(response.GetAccounts(), func(a *adminv1.Account) string {
-		return describedAs(a.GetName(), accounthealth.Of(a).String())
+		return candidateWithDescription(a.GetName(), accounthealth.Of(a).String())
 	}), err
 }
 
-func (o completers) completeDynamicAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
+func (o completionProvider) completeDynamicAccounts(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
 		&adminv1.ListDynamicAccountsRequest{})
 	return output.Names(response.GetAccounts(), func(a *adminv1.DynamicAccount) string {
-		return describedAs(a.GetName(), a.GetState())
+		return candidateWithDescription(a.GetName(), a.GetState())
 	}), err
 }
 
 // completeGroups includes groups that are unavailable.
-func (o completers) completeGroups(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
+func (o completionProvider) completeGroups(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
 	return output.Names(response.GetGroups(), (*adminv1.Group).GetName), err
 }
 
 // completeAccountsAndGroups omits groups that are unavailable.
-func (o completers) completeAccountsAndGroups(ctx context.Context, args []string) ([]cobra.Completion, error) {
+func (o completionProvider) completeAccountsAndGroups(ctx context.Context, args []string) ([]cobra.Completion, error) {
 	names, err := o.completeAccounts(ctx, args)
 	if err != nil {
 		return nil, err
 	}
-	for _, group := range o.FindGroups(ctx) {
+	for _, group := range o.TryListGroups(ctx) {
 		if group.GetProblem() == "" {
-			names = append(names, describedAs(group.GetName(), "group"))
+			names = append(names, candidateWithDescription(group.GetName(), "group"))
 		}
 	}
 	return names, nil
 }
 
 // completeRollouts completes the rollouts of the group in the first argument.
-func (o completers) completeRollouts(ctx context.Context, args []string) ([]cobra.Completion, error) {
+func (o completionProvider) completeRollouts(ctx context.Context, args []string) ([]cobra.Completion, error) {
 	if len(args) == 0 {
 		return nil, nil
 	}
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListRollouts,
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListRollouts,
 		&adminv1.ListRolloutsRequest{Group: args[0], Limit: groupcmd.MaxRollouts})
 	return output.Names(response.GetRollouts(), func(r *adminv1.Rollout) string {
-		return describedAs(r.GetId(), r.GetState()+": "+groupcmd.DescribeChange(r))
+		return candidateWithDescription(r.GetId(), r.GetState()+": "+groupcmd.DescribeChange(r))
 	}), err
 }
 
 // completeKinds completes the kinds of the account in the first argument.
-func (o completers) completeKinds(ctx context.Context, args []string) ([]cobra.Completion, error) {
+func (o completionProvider) completeKinds(ctx context.Context, args []string) ([]cobra.Completion, error) {
 	if len(args) == 0 {
 		return nil, nil
 	}
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.GetAccount,
+		&adminv1.GetAccountRequest{Name: args[0]})
 	return output.Names(slices.Concat(response.GetAccount().GetKindsLive(), response.GetAccount().GetKindsPending()),
 		output.OneLine), err
 }
 
-func (o completers) completeOperations(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListOperations, &adminv1.ListOperationsRequest{})
+func (o completionProvider) completeOperations(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListOperations,
+		&adminv1.ListOperationsRequest{})
 	return output.Names(response.GetOperations(), func(p *adminv1.Operation) string {
-		return describedAs(p.GetId(), p.GetAccount()+": "+p.GetVerb()+" "+p.GetTarget())
+		return candidateWithDescription(p.GetId(), p.GetAccount()+": "+p.GetVerb()+" "+p.GetTarget())
 	}), err
 }
 
-func (o completers) completeTokens(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListTokens, &adminv1.ListTokensRequest{})
+func (o completionProvider) completeTokens(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListTokens, &adminv1.ListTokensRequest{})
 	return output.Names(slices.DeleteFunc(response.GetTokens(), (*adminv1.Token).GetRevoked),
 		func(t *adminv1.Token) string {
-			return describedAs(t.GetId(), t.GetDescription())
+			return candidateWithDescription(t.GetId(), t.GetDescription())
 		}), err
 }
 
-func (o completers) completeFreezes(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
+func (o completionProvider) completeFreezes(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListFreezes,
+		&adminv1.ListFreezesRequest{})
 	return output.Names(response.GetFreezes(), func(f *adminv1.Freeze) string {
-		return describedAs(f.GetPattern(), f.GetReason())
+		return candidateWithDescription(f.GetPattern(), f.GetReason())
 	}), err
 }
 
 // completeZones completes the zones of dynamic accounts. The admin API does not report the zones of agents.
-func (o completers) completeZones(ctx context.Context, _ []string) ([]cobra.Completion, error) {
-	response, err := cmdutil.LookUp(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
+func (o completionProvider) completeZones(ctx context.Context, _ []string) ([]cobra.Completion, error) {
+	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListDynamicAccounts,
 		&adminv1.ListDynamicAccountsRequest{})
 	var zones []string
 	for _, a := range response.GetAccounts() {

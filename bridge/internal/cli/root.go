@@ -58,7 +58,7 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		if err := o.ValidateOutput(c); err != nil {
 			return err
 		}
-		if err := o.Kube.ValidateShadowed(c); err != nil {
+		if err := o.Kube.ValidateContextFlag(c); err != nil {
 			return err
 		}
 		// Cobra validates flag groups only after this hook.
@@ -97,8 +97,8 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 	)
 	rejectUnknownSubcommands(root)
 	configureHelp(root)
-	walkCommands(root, cmdutil.AcceptDays)
-	walkCommands(root, completers{o}.registerCompletions)
+	walkCommands(root, cmdutil.AllowDaysInDurationFlags)
+	walkCommands(root, completionProvider{o}.registerCompletions)
 	root.SetFlagErrorFunc(explainFlagError)
 	return root
 }
@@ -117,7 +117,7 @@ func explainFlagError(c *cobra.Command, err error) error {
 		err = errors.New(strings.Replace(err.Error(), number.Error(), "must be a non-negative integer", 1))
 	}
 	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) && unknown.GetSpecifiedName() == "n" &&
-		cmdutil.HasOwnFlag(c, "namespace") {
+		cmdutil.ShadowsGlobalFlag(c, "namespace") {
 		err = errors.New("-n is ambiguous for this command; use --namespace for the command's own setting, " +
 			"or --bridge-namespace to select the bridge")
 	}

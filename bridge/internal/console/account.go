@@ -18,7 +18,7 @@ type accountPage struct {
 	*adminv1.Account
 
 	Findings []*adminv1.Finding
-	Actions  []action
+	Actions  []accountAction
 	// Agents are the agents that serve the account, or that last served it.
 	Agents []*adminv1.Agent
 	// Server is the API server's host and CA is the start of its CA's fingerprint. Each is empty if not reported.

@@ -223,7 +223,7 @@ func compareVersions(a, b string) int {
 }
 
 // syncedKinds returns how many of an account's kinds are synced, as "N of M".
-func syncedKinds(a *adminv1.Account) string {
+func formatSyncedKinds(a *adminv1.Account) string {
 	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
 		return fmt.Sprintf("%d of %d", len(a.GetKindsLive()), n)
 	}

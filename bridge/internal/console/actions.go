@@ -20,7 +20,7 @@ import (
 )
 
 // action is a change that a user can make to an account.
-type action struct {
+type accountAction struct {
 	Verb, Label string
 	// Effect describes the action on the confirmation page. SuccessMessage is shown afterward and may contain a %d.
 	Effect, SuccessMessage string
@@ -28,12 +28,12 @@ type action struct {
 	Danger bool
 	// states are the account states in which the action applies; empty means all. dynamicOnly restricts the action to
 	// dynamic accounts.
-	states      []string
-	dynamicOnly bool
+	allowedStates []string
+	dynamicOnly   bool
 	// question is the format of the confirmation prompt, with a %s for the account name. It defaults to the label and
 	// the name.
-	question string
-	run      func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
+	promptFormat string
+	run          func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
 }
 
 // resyncTimeout is how long a request waits for a resync. The resync continues after the timeout.
@@ -43,16 +43,16 @@ const resyncTimeout = 20 * time.Second
 var servedStates = []string{"connected", "paused", "stale"}
 
 // actions lists the actions in button order. The verbs match the CLI.
-var actions = []action{
+var accountActions = []accountAction{
 	{
-		Verb: "resync", Label: "Resync", states: []string{"connected"},
+		Verb: "resync", Label: "Resync", allowedStates: []string{"connected"},
 		Effect: "Compares the account's cache, including stored manifests, with the cluster and repairs any differences. " +
 			"Bridges also check the cache automatically every few minutes.",
 		SuccessMessage: "Resync complete. The cache matches the cluster.",
 		run:            resyncAccount,
 	},
 	{
-		Verb: "pause", Label: "Pause", states: []string{"connected"},
+		Verb: "pause", Label: "Pause", allowedStates: []string{"connected"},
 		Effect: "Pauses cache updates on all bridges until the account is resumed. " +
 			"Spinnaker shows the last known state, and deploys still work.",
 		SuccessMessage: "Cache updates are paused.",
@@ -62,7 +62,7 @@ var actions = []action{
 		},
 	},
 	{
-		Verb: "resume", Label: "Resume", states: []string{"paused", "released"},
+		Verb: "resume", Label: "Resume", allowedStates: []string{"paused", "released"},
 		Effect: "Resumes caching through the agent and resyncs the cache with the cluster. " +
 			"Any cache entries written by the built-in Kubernetes provider are removed.",
 		SuccessMessage: "Caching resumes as soon as the agent is connected.",
@@ -72,30 +72,30 @@ var actions = []action{
 		},
 	},
 	{
-		Verb: "failover", Label: "Use a single agent", states: servedStates,
-		question: "Use a single agent for %s?",
+		Verb: "failover", Label: "Use a single agent", allowedStates: servedStates,
+		promptFormat: "Use a single agent for %s?",
 		Effect: "Sends operations to the agent that caches the account. If that agent disconnects, another agent takes over. " +
 			"Operations in progress are not affected.",
 		SuccessMessage: "Operations now use a single agent.",
 		run:            setModeAction("failover"),
 	},
 	{
-		Verb: "distributed", Label: "Enable load balancing", states: servedStates,
-		question:       "Enable load balancing for %s?",
+		Verb: "distributed", Label: "Enable load balancing", allowedStates: servedStates,
+		promptFormat:   "Enable load balancing for %s?",
 		Effect:         "Distributes operations round-robin across the account's agents. Operations in progress are not affected.",
 		SuccessMessage: "Operations are now load balanced across agents.",
 		run:            setModeAction("distributed"),
 	},
 	{
-		Verb: "default", Label: "Reset routing", states: servedStates,
-		question: "Reset routing for %s?",
+		Verb: "default", Label: "Reset routing", allowedStates: servedStates,
+		promptFormat: "Reset routing for %s?",
 		Effect: "Removes this account's routing override, so a matching pattern or the operations.mode setting applies. " +
 			"Operations in progress are not affected.",
 		SuccessMessage: "Operations now use the default routing.",
 		run:            setModeAction(""),
 	},
 	{
-		Verb: "activate", Label: "Activate", dynamicOnly: true, states: []string{"inactive", "failed", "stale"},
+		Verb: "activate", Label: "Activate", dynamicOnly: true, allowedStates: []string{"inactive", "failed", "stale"},
 		Effect:         "Assigns the account to an agent that is authorized to serve it and can reach its API server.",
 		SuccessMessage: "The account is being assigned to an agent.",
 		run:            changeDynamicAction("activate"),
@@ -108,7 +108,7 @@ var actions = []action{
 		run: changeDynamicAction("deactivate"),
 	},
 	{
-		Verb: "release", Label: "Release", states: []string{"connected", "paused", "stale"},
+		Verb: "release", Label: "Release", allowedStates: []string{"connected", "paused", "stale"},
 		Effect: "Returns the account to Clouddriver's built-in Kubernetes provider and deletes its cache. " +
 			"If Clouddriver's configuration has an account with the same name, that account takes effect. " +
 			"Agents cannot serve the account until it is resumed. The cluster is not modified.",
@@ -119,7 +119,7 @@ var actions = []action{
 		},
 	},
 	{
-		Verb: "remove", Label: "Remove", states: []string{"connected", "paused", "stale"},
+		Verb: "remove", Label: "Remove", allowedStates: []string{"connected", "paused", "stale"},
 		Effect: "Removes the account and its cache from Clouddriver. The cluster is not modified. " +
 			"The account reappears if an agent still declares it. " +
 			"To remove the account permanently, also delete it from the agent configuration.",
@@ -198,11 +198,11 @@ func changeDynamicAction(change string) func(context.Context, adminv1connect.Adm
 }
 
 // availableActions returns the actions that apply to an account and that the user is allowed to run.
-func availableActions(user identity.Identity, p *accountPage) (list []action) {
-	for _, act := range actions {
+func availableActions(user identity.Identity, p *accountPage) (list []accountAction) {
+	for _, act := range accountActions {
 		switch {
 		case !user.CanManage(p.GetName()), p.GetState() == "refused",
-			len(act.states) > 0 && !slices.Contains(act.states, p.GetState()),
+			len(act.allowedStates) > 0 && !slices.Contains(act.allowedStates, p.GetState()),
 			act.dynamicOnly && p.Dynamic == nil,
 			act.Verb == "remove" && p.Dynamic != nil, // Bridges would restore it; use "delete".
 			act.Verb == p.Mode,
@@ -216,23 +216,23 @@ func availableActions(user identity.Identity, p *accountPage) (list []action) {
 
 // confirmPage is the template data for confirming an action.
 type confirmPage struct {
-	action
+	accountAction
 
 	Account, Problem string
 }
 
 // Question returns the confirmation prompt.
 func (c confirmPage) Question() string {
-	return fmt.Sprintf(cmp.Or(c.question, c.Label+" %s?"), c.Account)
+	return fmt.Sprintf(cmp.Or(c.promptFormat, c.Label+" %s?"), c.Account)
 }
 
 // findAction returns the action named in the request path.
-func findAction(req *pageRequest) (action, error) {
-	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == req.PathValue("action") })
+func findAction(req *pageRequest) (accountAction, error) {
+	i := slices.IndexFunc(accountActions, func(a accountAction) bool { return a.Verb == req.PathValue("action") })
 	if i < 0 {
-		return action{}, connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
+		return accountAction{}, connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}
-	return actions[i], nil
+	return accountActions[i], nil
 }
 
 func (c *Console) handleConfirm(req *pageRequest) error {
@@ -240,7 +240,7 @@ func (c *Console) handleConfirm(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.renderConfirm(req, http.StatusOK, confirmPage{action: act, Account: req.PathValue("name")})
+	return c.renderConfirm(req, http.StatusOK, confirmPage{accountAction: act, Account: req.PathValue("name")})
 }
 
 func (c *Console) renderConfirm(req *pageRequest, status int, prompt confirmPage) error {
@@ -256,7 +256,7 @@ func (c *Console) handleAction(req *pageRequest) error {
 	name := req.PathValue("name")
 	n, err := act.run(req.Context(), c.api, name)
 	if err != nil {
-		return c.renderConfirm(req, httpStatus(err), confirmPage{action: act, Account: name,
+		return c.renderConfirm(req, httpStatus(err), confirmPage{accountAction: act, Account: name,
 			Problem: errorMessage(err)})
 	}
 	location := pagePath("accounts", name)
@@ -272,12 +272,12 @@ func (c *Console) handleAction(req *pageRequest) error {
 // message, because anyone can craft a URL.
 func successNotice(req *pageRequest, account string) string {
 	query := req.URL.Query()
-	i := slices.IndexFunc(actions, func(a action) bool { return a.Verb == query.Get("done") })
+	i := slices.IndexFunc(accountActions, func(a accountAction) bool { return a.Verb == query.Get("done") })
 	n, err := strconv.Atoi(query.Get("n"))
 	if i < 0 || err != nil {
 		return ""
 	}
-	done := actions[i].SuccessMessage
+	done := accountActions[i].SuccessMessage
 	if strings.Contains(done, "%d") {
 		done = fmt.Sprintf(done, n)
 	}

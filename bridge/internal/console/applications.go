@@ -38,26 +38,26 @@ func (c *Console) handleApplications(req *pageRequest) error {
 // applicationPage is the template data for an application, as stored in Clouddriver's cache.
 type applicationPage struct {
 	Name     string
-	Accounts []cachedAccount
+	Accounts []applicationAccount
 	// Truncated is true if the API omitted some resources.
 	Truncated bool
 }
 
 // cachedAccount holds an application's resources in one account.
-type cachedAccount struct {
+type applicationAccount struct {
 	Name string
 	// AgentAccount is the account if agents serve it, or nil if Clouddriver polls it.
 	AgentAccount *adminv1.Account
-	Clusters     []cluster
+	Clusters     []spinnakerCluster
 	// Others are load balancers and security groups.
 	Others []*adminv1.CachedObject
 }
 
 // IsDisconnected reports whether the account's agent is disconnected, in which case the data is stale.
-func (a cachedAccount) IsDisconnected() bool { return a.AgentAccount.GetState() == "stale" }
+func (a applicationAccount) IsDisconnected() bool { return a.AgentAccount.GetState() == "stale" }
 
 // cluster is a Spinnaker cluster: a Deployment or other workload with its server groups.
-type cluster struct {
+type spinnakerCluster struct {
 	*adminv1.CachedObject
 
 	Groups []serverGroup
@@ -86,7 +86,7 @@ func (c *Console) handleApplication(req *pageRequest) error {
 	p := applicationPage{Name: name, Truncated: r.Msg.GetMore()}
 	for _, o := range r.Msg.GetObjects() {
 		if n := len(p.Accounts); n == 0 || p.Accounts[n-1].Name != o.GetAccount() {
-			a := cachedAccount{Name: o.GetAccount()}
+			a := applicationAccount{Name: o.GetAccount()}
 			if i := slices.IndexFunc(agentAccounts, func(k *adminv1.Account) bool {
 				return k.GetName() == a.Name
 			}); i >= 0 {
@@ -105,7 +105,7 @@ func (c *Console) handleApplication(req *pageRequest) error {
 }
 
 // groupByOwner arranges resources into a tree by their owners.
-func (a *cachedAccount) groupByOwner(objects []*adminv1.CachedObject) {
+func (a *applicationAccount) groupByOwner(objects []*adminv1.CachedObject) {
 	keyOf := func(o *adminv1.CachedObject) string { return o.GetNamespace() + "/" + o.GetKind() + " " + o.GetName() }
 	exists, owned := map[string]bool{}, map[string][]*adminv1.CachedObject{}
 	for _, o := range objects {
@@ -124,7 +124,7 @@ func (a *cachedAccount) groupByOwner(objects []*adminv1.CachedObject) {
 			a.Others = append(a.Others, o)
 			continue
 		}
-		c := cluster{CachedObject: o}
+		c := spinnakerCluster{CachedObject: o}
 		self := serverGroup{CachedObject: o}
 		for _, child := range owned[keyOf(o)] {
 			switch {

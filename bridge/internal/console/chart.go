@@ -20,19 +20,19 @@ type chart struct {
 	Summary, Top string
 	// Value and Unit describe the latest data point.
 	Value, Unit, Note string
-	Lines             []line
-	Bars              []bar
+	Lines             []chartLine
+	Bars              []chartBar
 }
 
-type line struct{ Name, Path string }
+type chartLine struct{ Name, Path string }
 
 // bar is the geometry of one minute's bar. FailedY and FailedHeight mark the failed operations.
-type bar struct{ X, Width, Y, Height, FailedY, FailedHeight string }
+type chartBar struct{ X, Width, Y, Height, FailedY, FailedHeight string }
 
 func formatCoord(v float64) string { return fmt.Sprintf("%.1f", v) }
 
 // roundUp returns a round number that is at least v.
-func roundUp(v float64) float64 {
+func roundUpAxisMax(v float64) float64 {
 	if v <= 1 {
 		return 1
 	}
@@ -59,7 +59,7 @@ func cacheLagChart(minutes []*adminv1.Minute) chart {
 		c.Value, c.Note = "–", "No cache updates in the last hour"
 		return c
 	}
-	top = roundUp(top)
+	top = roundUpAxisMax(top)
 	c.Top = formatMillis(uint64(top))
 	c.Value, c.Unit = splitUnit(formatMillis(last.GetP99Ms()))
 	c.Note = fmt.Sprintf("From cluster event to cache: p99 %s, p50 %s", formatMillis(last.GetP99Ms()),
@@ -87,7 +87,7 @@ func cacheLagChart(minutes []*adminv1.Minute) chart {
 				fmt.Fprintf(&dots, "M%.1f %.1fh.01", x, y)
 			}
 		}
-		c.Lines = append(c.Lines, line{l.name, path.String()}, line{l.name + " alone", dots.String()})
+		c.Lines = append(c.Lines, chartLine{l.name, path.String()}, chartLine{l.name + " alone", dots.String()})
 	}
 	return c
 }
@@ -107,7 +107,7 @@ func operationsChart(minutes []*adminv1.Minute) chart {
 	if top == 0 {
 		return c
 	}
-	axisMax := roundUp(float64(top))
+	axisMax := roundUpAxisMax(float64(top))
 	c.Top = formatNumber(uint64(axisMax))
 	width := chartWidth / float64(len(minutes))
 	for i, m := range minutes {
@@ -116,7 +116,7 @@ func operationsChart(minutes []*adminv1.Minute) chart {
 		}
 		height := max(float64(m.GetOperations())/axisMax*(chartHeight-2), 1.5)
 		failedHeight := height * float64(m.GetFailed()) / float64(m.GetOperations())
-		c.Bars = append(c.Bars, bar{X: formatCoord(float64(i)*width + 0.6), Width: formatCoord(width - 1.2),
+		c.Bars = append(c.Bars, chartBar{X: formatCoord(float64(i)*width + 0.6), Width: formatCoord(width - 1.2),
 			Y: formatCoord(chartHeight - height), Height: formatCoord(height),
 			FailedY: formatCoord(chartHeight - failedHeight), FailedHeight: formatCoord(failedHeight)})
 	}

@@ -153,7 +153,7 @@ func (c *Console) withSecurityHeaders(next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		r.Body = &drainingBody{ReadCloser: http.MaxBytesReader(w, r.Body, limits.FormBytes), unlimited: r.Body}
+		r.Body = &drainingBody{ReadCloser: http.MaxBytesReader(w, r.Body, limits.FormBytes), originalBody: r.Body}
 		next.ServeHTTP(w, r)
 	})
 }
@@ -163,14 +163,14 @@ func (c *Console) withSecurityHeaders(next http.Handler) http.Handler {
 type drainingBody struct {
 	io.ReadCloser
 
-	unlimited io.Reader
+	originalBody io.Reader
 }
 
 func (f *drainingBody) Read(p []byte) (int, error) {
 	n, err := f.ReadCloser.Read(p)
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		// For even larger bodies, the browser reports a broken connection.
-		_, _ = io.CopyN(io.Discard, f.unlimited, limits.RequestBytes)
+		_, _ = io.CopyN(io.Discard, f.originalBody, limits.RequestBytes)
 	}
 	return n, err
 }
@@ -295,7 +295,7 @@ func httpStatus(err error) int {
 // errorMessage returns the message of an error without the API's status code.
 func errorMessage(err error) string {
 	if c := new(connect.Error); errors.As(err, &c) {
-		return plainError(c.Message())
+		return stripStatusCode(c.Message())
 	}
 	return err.Error()
 }

@@ -20,7 +20,7 @@ const (
 	// sectionTimeout is how long a page waits for its optional sections.
 	sectionTimeout = 4 * time.Second
 	// maxCards is the maximum number of account cards on the home page.
-	maxCards = 12
+	maxAccountCards = 12
 )
 
 // fleetPage is the template data for the home page.
@@ -151,10 +151,10 @@ func (f *fleetPage) summarizeAccounts(all []*adminv1.Account) {
 		}
 	}
 	slices.SortStableFunc(f.Cards, compareUrgency)
-	f.Cards = f.Cards[:min(len(f.Cards), maxCards)]
+	f.Cards = f.Cards[:min(len(f.Cards), maxAccountCards)]
 	for _, health := range accounthealth.All() {
 		if n := counts[health]; n > 0 {
-			f.States = append(f.States, healthCount{string(health), healthTone(health), n})
+			f.States = append(f.States, healthCount{string(health), healthColor(health), n})
 		}
 	}
 }

@@ -34,27 +34,27 @@ type joinForm struct {
 }
 
 // option is one choice of a form field.
-type option struct{ Value, Description string }
+type formOption struct{ Value, Description string }
 
 // manifestMethod is the install method that applies a plain manifest.
 const manifestMethod = "kubectl"
 
 // Levels returns the RBAC levels.
-func (joinForm) Levels() []option {
-	return []option{{"deploy", "View the cluster, and deploy workloads and related resources"},
+func (joinForm) Levels() []formOption {
+	return []formOption{{"deploy", "View the cluster, and deploy workloads and related resources"},
 		{"view", "Read-only access to the cluster"}, {"admin", "Full access to the cluster"}}
 }
 
 // Methods returns the install methods.
-func (joinForm) Methods() []option {
-	return []option{{manifestMethod, "One complete manifest to apply"},
+func (joinForm) Methods() []formOption {
+	return []formOption{{manifestMethod, "One complete manifest to apply"},
 		{"Helm", "A script that installs the chart from your registry"},
 		{"kustomize", "A script that writes a kustomization and applies it"}}
 }
 
 // Lifetimes returns the token lifetimes.
-func (joinForm) Lifetimes() []option {
-	return []option{{"", "Never"}, {"1d", "In 1 day"}, {"30d", "In 30 days"}, {"90d", "In 90 days"},
+func (joinForm) Lifetimes() []formOption {
+	return []formOption{{"", "Never"}, {"1d", "In 1 day"}, {"30d", "In 30 days"}, {"90d", "In 90 days"},
 		{"365d", "In 1 year"}}
 }
 
@@ -62,7 +62,7 @@ func (joinForm) Lifetimes() []option {
 func (f joinForm) toAgent() (a join.Agent, err error) {
 	a = join.Agent{Account: f.Account, Namespace: f.Namespace, RBAC: f.RBAC, Address: f.Address, Proxied: f.Proxied,
 		Registry: f.Registry, ImagePullSecret: f.ImagePullSecret, OpenShift: f.OpenShift}
-	if !slices.ContainsFunc(f.Methods(), func(o option) bool { return o.Value == f.Method }) {
+	if !slices.ContainsFunc(f.Methods(), func(o formOption) bool { return o.Value == f.Method }) {
 		return a, &join.FieldError{Field: "method",
 			Message: fmt.Sprintf("invalid install method %q: must be kubectl, Helm or kustomize", f.Method)}
 	}

@@ -46,7 +46,7 @@ func verbLabel(verb string) string {
 	return verb
 }
 
-var auditActions = map[string]string{
+var auditActionLabels = map[string]string{
 	"account.execute":      "Run kubectl on",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
@@ -95,7 +95,7 @@ var auditActions = map[string]string{
 }
 
 // auditAction returns the display text for an action in the audit log. The entry's target follows the text.
-func auditAction(action string) string { return cmp.Or(auditActions[action], action) }
+func auditActionLabel(action string) string { return cmp.Or(auditActionLabels[action], action) }
 
 var sourceLabels = map[string]string{
 	"adoption":    "Adopted from Clouddriver",
@@ -117,12 +117,12 @@ const adminTokenUser = "admin.tokenFile"
 func userLabel(name string) string { return strings.Replace(name, adminTokenUser, "admin token", 1) }
 
 // userLabelsIn applies userLabel to phrases such as "frozen by USER". It keeps other mentions of the setting.
-func userLabelsIn(text string) string {
+func replaceUserLabels(text string) string {
 	return strings.ReplaceAll(text, "by "+adminTokenUser, "by "+userLabel(adminTokenUser))
 }
 
 // plainError removes the API's status code from an error message.
-func plainError(message string) string {
+func stripStatusCode(message string) string {
 	var code connect.Code
 	if prefix, rest, found := strings.Cut(message, ": "); found && code.UnmarshalText([]byte(prefix)) == nil {
 		return rest
@@ -131,7 +131,7 @@ func plainError(message string) string {
 }
 
 // healthTone returns the color of a health value. Only accounts that need attention are red.
-func healthTone(h accounthealth.Health) string {
+func healthColor(h accounthealth.Health) string {
 	switch {
 	case h.NeedsAttention():
 		return "bad"
@@ -163,7 +163,7 @@ func problemSummary(a *adminv1.Account) string {
 		return ""
 	}
 	firstError := slices.IndexFunc(findings, func(f *adminv1.Finding) bool { return f.GetLevel() == "fault" })
-	return userLabelsIn(findings[max(firstError, 0)].GetText())
+	return replaceUserLabels(findings[max(firstError, 0)].GetText())
 }
 
 // labelPairs returns labels as sorted key=value pairs.
@@ -184,7 +184,7 @@ func podStatus(pod *adminv1.CachedObject) string {
 }
 
 // podTone returns the color of a pod. A crash-looping pod is in the Running phase, so the phase alone is not enough.
-func podTone(pod *adminv1.CachedObject) string {
+func podColor(pod *adminv1.CachedObject) string {
 	switch {
 	case pod.GetReady() > 0:
 		return "good"

@@ -64,11 +64,11 @@ func (c *Console) handleOperations(req *pageRequest) error {
 type operationPage struct {
 	*adminv1.Operation
 
-	Hops []hop
+	Hops []timelineStage
 }
 
 // hop is one stage in an operation's timeline.
-type hop struct {
+type timelineStage struct {
 	Name, Duration, Offset string
 	// X and Width position the hop in a graph that is 1,000 units wide.
 	X, Width string
@@ -88,11 +88,11 @@ func (c *Console) handleOperation(req *pageRequest) error {
 	o := r.Msg.GetOperations()[0]
 	return c.render(req, http.StatusOK, "operation",
 		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), Nav: "operations",
-			Body: operationPage{o, operationHops(o)}})
+			Body: operationPage{o, operationTimeline(o)}})
 }
 
 // operationHops returns the timeline of an operation. It omits hops whose timestamps are missing.
-func operationHops(o *adminv1.Operation) (hops []hop) {
+func operationTimeline(o *adminv1.Operation) (hops []timelineStage) {
 	start := o.GetReceived().AsTime()
 	total := time.Duration(1)
 	for _, t := range []*timestamppb.Timestamp{o.GetSent(), o.GetStarted(), o.GetFinished(), o.GetAnswered()} {
@@ -105,7 +105,7 @@ func operationHops(o *adminv1.Operation) (hops []hop) {
 			return
 		}
 		offset, duration := from.AsTime().Sub(start), to.AsTime().Sub(from.AsTime())
-		hops = append(hops, hop{
+		hops = append(hops, timelineStage{
 			Name: name, Duration: formatDuration(duration), Offset: formatDuration(offset), IsWait: isWait,
 			X:     formatCoord(1000 * float64(offset) / float64(total)),
 			Width: formatCoord(max(1000*float64(duration)/float64(total), 3)),

@@ -21,8 +21,8 @@ import (
 var templateFuncs = template.FuncMap{
 	"ago":     func(t any) template.HTML { return formatTime(t, "ago") },
 	"at":      func(t any) template.HTML { return formatTime(t, "at") },
-	"prose":   formatProse,
-	"tone":    outcomeTone,
+	"prose":   formatMessageHTML,
+	"tone":    outcomeColor,
 	"health":  accounthealth.Of,
 	"count":   pluralize,
 	"number":  formatNumber,
@@ -30,22 +30,22 @@ var templateFuncs = template.FuncMap{
 	"join":    strings.Join,
 	"either":  func(a, b string) string { return cmp.Or(a, b) },
 	"some":    abbreviateList,
-	"kinds":   syncedKinds,
+	"kinds":   formatSyncedKinds,
 	"took":    operationDuration,
 	"outcome": displayOutcome,
 	"shares":  barSegments,
 	"tabs":    navTabs,
 	"slice3":  func(a, b, c string) []string { return []string{a, b, c} },
 
-	"auditAction": auditAction,
+	"auditAction": auditActionLabel,
 	"connection":  accounthealth.Connection,
 	"healthSince": healthSince,
-	"healthTone":  healthTone,
+	"healthTone":  healthColor,
 	"label":       stateLabel,
 	"labels":      labelPairs,
-	"plainError":  plainError,
+	"plainError":  stripStatusCode,
 	"podStatus":   podStatus,
-	"podTone":     podTone,
+	"podTone":     podColor,
 	"problem":     problemSummary,
 	"source":      sourceLabel,
 	"verb":        verbLabel,
@@ -93,8 +93,8 @@ func formatTime(value any, style string) template.HTML {
 var commandPattern = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
 
 // formatProse escapes text as HTML and wraps CLI commands in code elements.
-func formatProse(text string) template.HTML {
-	text = userLabelsIn(text)
+func formatMessageHTML(text string) template.HTML {
+	text = replaceUserLabels(text)
 	var out strings.Builder
 	offset := 0
 	for _, m := range commandPattern.FindAllStringSubmatchIndex(text, -1) {
@@ -107,7 +107,7 @@ func formatProse(text string) template.HTML {
 }
 
 // outcomeTone returns the color of an operation's outcome.
-func outcomeTone(outcome string) string {
+func outcomeColor(outcome string) string {
 	switch outcome {
 	case "succeeded":
 		return "good"

@@ -11,7 +11,7 @@ import (
 const expiryWarningPeriod = 72 * time.Hour
 
 func certificateChecks() []check {
-	return []check{{"certificate", "certificates are valid", func(env *checkEnv) string {
+	return []check{{"certificate", "certificates are valid", func(env *checkInput) string {
 		if len(env.Certificates) == 0 {
 			return "no certificate to check; the bridge generates one after it connects to the database"
 		}
@@ -19,7 +19,7 @@ func certificateChecks() []check {
 	}, checkCertificates}}
 }
 
-func checkCertificates(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, c := range env.Certificates {
 		renew := "replace the certificate and key files, manually or with cert-manager; the bridge reloads them within a minute, without a restart"
 		switch {

@@ -18,14 +18,14 @@ const packetOverheadBytes = 1 << 20
 
 func databaseChecks() []check {
 	return []check{
-		{"database-reachable", "the database is reachable", func(env *checkEnv) string {
+		{"database-reachable", "the database is reachable", func(env *checkInput) string {
 			if env.Database == nil {
 				return databaseSkipReason(env)
 			}
 			return ""
 		}, checkDatabaseReachable},
 		{"database-writable", "the database is writable", databaseSkipReason, func(_ context.Context,
-			env *checkEnv) []Finding {
+			env *checkInput) []Finding {
 			if !env.dbInfo.ReadOnly {
 				return nil
 			}
@@ -33,7 +33,7 @@ func databaseChecks() []check {
 				"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
 				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 		}},
-		{"database-keeps-up", "cache lag is within the limit", func(env *checkEnv) string {
+		{"database-keeps-up", "cache lag is within the limit", func(env *checkInput) string {
 			if env.Backlog == nil {
 				return "requires a running bridge"
 			}
@@ -43,7 +43,7 @@ func databaseChecks() []check {
 			return databaseSkipReason(env)
 		}, checkCacheLag},
 		{"database-rights", "the database user has the required privileges", databaseSkipReason,
-			func(_ context.Context, env *checkEnv) []Finding {
+			func(_ context.Context, env *checkInput) []Finding {
 				if len(env.dbInfo.Denied) == 0 {
 					return nil
 				}
@@ -57,7 +57,7 @@ func databaseChecks() []check {
 						extraFix))
 			}},
 		{"database-templates", "Clouddriver's cache template tables exist", databaseSkipReason,
-			func(_ context.Context, env *checkEnv) []Finding {
+			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Templates == nil {
 					return nil
 				}
@@ -66,12 +66,12 @@ func databaseChecks() []check {
 					env.dbInfo.Templates),
 					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if Clouddriver has already started, make sure that database.dsn and sql.connectionPools.default.jdbcUrl point to the same database")
 			}},
-		{"database-packet", "max_allowed_packet is large enough", func(env *checkEnv) string {
+		{"database-packet", "max_allowed_packet is large enough", func(env *checkInput) string {
 			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
 			return databaseSkipReason(env)
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			required := int64(env.Config.Cache.MaximumBodyBytes) + packetOverheadBytes
 			if env.dbInfo.MaximumPacket >= required {
 				return nil
@@ -82,12 +82,12 @@ func databaseChecks() []check {
 				fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
 					required))
 		}},
-		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(env *checkEnv) string {
+		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(env *checkInput) string {
 			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
 			return databaseSkipReason(env)
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			namespaces := env.dbInfo.Namespaces
 			if len(namespaces) == 0 || slices.Contains(namespaces, env.Config.Cache.TableNamespace) {
 				return nil
@@ -98,7 +98,7 @@ func databaseChecks() []check {
 				"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
 		}},
 		{"database-newer", "the database schema is not newer than this bridge", databaseSkipReason,
-			func(_ context.Context, env *checkEnv) []Finding {
+			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Newer == 0 {
 					return nil
 				}
@@ -109,7 +109,7 @@ func databaseChecks() []check {
 			}},
 		{"old-plugin-tables", "the Armory Scale Agent plugin is not writing to the database", databaseSkipReason,
 			checkArmoryTables},
-		{"clock", "clocks are synchronized", func(env *checkEnv) string {
+		{"clock", "clocks are synchronized", func(env *checkInput) string {
 			if len(env.Clocks) == 0 {
 				return databaseSkipReason(env)
 			}
@@ -120,21 +120,21 @@ func databaseChecks() []check {
 
 // afterMigrationPrefix begins the advice to disable the Armory Scale Agent plugin. Disabling it earlier would remove
 // its dynamic accounts.
-const afterMigrationPrefix = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
+const afterMigrationAdvice = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
 
 // isArmoryActive reports whether the Armory Scale Agent plugin serves Spinnaker while the Fairlead plugin is inactive,
 // which is expected during a migration.
-func (env *checkEnv) isArmoryActive() bool {
+func (env *checkInput) isArmoryActive() bool {
 	return len(env.dbInfo.OldPlugin) > 0 && env.Plugin != nil && !env.Plugin.Connected
 }
 
-func checkArmoryTables(_ context.Context, env *checkEnv) []Finding {
+func checkArmoryTables(_ context.Context, env *checkInput) []Finding {
 	if len(env.dbInfo.OldPlugin) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("the Armory Scale Agent plugin is still writing to %s (%s)", env.DatabaseAddress,
 		joinNames(env.dbInfo.OldPlugin))
-	const fix = afterMigrationPrefix + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
+	const fix = afterMigrationAdvice + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
 		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
 	if env.isArmoryActive() {
 		return warningFinding(text+", so the Fairlead plugin is inactive", fix)
@@ -142,7 +142,7 @@ func checkArmoryTables(_ context.Context, env *checkEnv) []Finding {
 	return errorFinding(text+", so two plugins are caching the same accounts", fix)
 }
 
-func checkDatabaseReachable(_ context.Context, env *checkEnv) []Finding {
+func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	var untrusted *tls.CertificateVerificationError
 	switch err := env.dbErr; {
 	case err == nil:
@@ -167,7 +167,7 @@ func checkDatabaseReachable(_ context.Context, env *checkEnv) []Finding {
 // FairleadCacheBehind alert.
 const MaxBacklog = 30 * time.Second
 
-func checkCacheLag(_ context.Context, env *checkEnv) []Finding {
+func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 	if *env.Backlog <= MaxBacklog {
 		return nil
 	}
@@ -181,7 +181,7 @@ func checkCacheLag(_ context.Context, env *checkEnv) []Finding {
 // histories are sorted by the second.
 const maxClockSkew = 5 * time.Second
 
-func checkClocks(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkClocks(_ context.Context, env *checkInput) (findings []Finding) {
 	all := slices.Clone(env.Clocks)
 	if env.Database != nil && env.dbErr == nil {
 		all = append(all, Clock{

@@ -43,7 +43,8 @@ func TestCacheLag_FailsAboveMaxBacklog(t *testing.T) {
 
 func TestDatabaseReachable_ReportsUntrustedCA(t *testing.T) {
 	err := fmt.Errorf("examine: %w", &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}})
-	findings := checkDatabaseReachable(t.Context(), &checkEnv{Target: &Target{DatabaseAddress: "db:3306"}, dbErr: err})
+	findings := checkDatabaseReachable(t.Context(), &checkInput{Target: &Target{DatabaseAddress: "db:3306"},
+		dbErr: err})
 	if len(findings) != 1 || !strings.Contains(findings[0].Fix, "database.caFile") {
 		t.Errorf("%+v", findings)
 	}

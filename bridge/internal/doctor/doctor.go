@@ -121,12 +121,12 @@ type check struct {
 	// okText is the text to report when the check passes.
 	okText string
 	// skipReason returns why the check cannot run, or "" if it can.
-	skipReason func(*checkEnv) string
-	run        func(context.Context, *checkEnv) []Finding
+	skipReason func(*checkInput) string
+	run        func(context.Context, *checkInput) []Finding
 }
 
 // checkEnv is a Target together with the data that several checks share.
-type checkEnv struct {
+type checkInput struct {
 	*Target
 
 	dbInfo store.Diagnostics
@@ -135,7 +135,7 @@ type checkEnv struct {
 
 // Run runs all checks and returns the findings, the most severe first.
 func Run(ctx context.Context, target *Target) []Finding {
-	env := &checkEnv{Target: target}
+	env := &checkInput{Target: target}
 	if target.Database != nil {
 		dbCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
 		env.dbInfo, env.dbErr = target.Database.Diagnose(dbCtx)
@@ -186,7 +186,7 @@ func allChecks() []check {
 
 const databaseTimeout = 15 * time.Second
 
-func databaseSkipReason(env *checkEnv) string {
+func databaseSkipReason(env *checkInput) string {
 	if env.Database == nil {
 		return "requires a running bridge or --config"
 	}

@@ -23,7 +23,7 @@ type Endpoint struct {
 const dialTimeout = 5 * time.Second
 
 func endpointChecks() []check {
-	return []check{{"agents-reach", "agents can reach the bridge", func(env *checkEnv) string {
+	return []check{{"agents-reach", "agents can reach the bridge", func(env *checkInput) string {
 		if env.Dial == nil {
 			return "the agent endpoint is unknown; set agents.advertise or pass --agents-address"
 		}
@@ -32,7 +32,7 @@ func endpointChecks() []check {
 }
 
 // checkEndpoint connects from this host in the same way as an agent.
-func checkEndpoint(ctx context.Context, env *checkEnv) []Finding {
+func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", env.Dial.Address)

@@ -17,19 +17,19 @@ import (
 const pluginConnectTimeout = 3 * time.Minute
 
 func fleetChecks() []check {
-	pluginSkipReason := func(env *checkEnv) string {
+	pluginSkipReason := func(env *checkInput) string {
 		if env.Plugin == nil {
 			return "requires a running bridge"
 		}
 		return ""
 	}
 	return []check{
-		{"configuration-file", "the bridge configuration file exists", func(env *checkEnv) string {
+		{"configuration-file", "the bridge configuration file exists", func(env *checkInput) string {
 			if env.Config == nil || env.Config.File == "" {
 				return "no configuration file is specified; the bridge is configured by environment variables"
 			}
 			return ""
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			if !env.Config.Absent() {
 				return nil
 			}
@@ -38,7 +38,7 @@ func fleetChecks() []check {
 					"loads policies within two minutes and other settings at its next restart")
 		}},
 		{"plugin-loaded", "the plugin is connected", pluginSkipReason, func(_ context.Context,
-			env *checkEnv) []Finding {
+			env *checkInput) []Finding {
 			const fix = "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
 			p := env.Plugin
 			switch {
@@ -46,7 +46,7 @@ func fleetChecks() []check {
 				return nil
 			case env.isArmoryActive():
 				return warningFinding("the Fairlead plugin is inactive while the Armory Scale Agent plugin is enabled",
-					afterMigrationPrefix+"disable the Armory plugin")
+					afterMigrationAdvice+"disable the Armory plugin")
 			case p.Remote:
 				return warningFinding("no Clouddriver plugin is connected to this bridge; the plugin may be connected to another bridge",
 					"check the other bridges; while Clouddriver is running, fairlead_bridge_plugin_calling is 1 on at least one of them")
@@ -63,7 +63,7 @@ func fleetChecks() []check {
 			}
 			return nil
 		}},
-		{"plugin-version", "the plugin and bridge versions match", func(env *checkEnv) string {
+		{"plugin-version", "the plugin and bridge versions match", func(env *checkInput) string {
 			if reason := pluginSkipReason(env); reason != "" {
 				return reason
 			}
@@ -71,7 +71,7 @@ func fleetChecks() []check {
 				return "the plugin has not reported its version, or this bridge is a development build"
 			}
 			return ""
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			plugin, err := version.ParseGeneric(env.Plugin.Version)
 			bridge, bridgeErr := version.ParseGeneric(env.Version)
 			if err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() && plugin.Minor() == bridge.Minor() {
@@ -81,52 +81,52 @@ func fleetChecks() []check {
 				"install the plugin version that matches the bridge and restart Clouddriver; "+
 					"the files from \"fairlead install\" use one version for both")
 		}},
-		{"agents-current", "no agent is outdated", func(env *checkEnv) string {
+		{"agents-current", "no agent is outdated", func(env *checkInput) string {
 			if env.Agents == nil {
 				return "requires a running bridge"
 			}
 			return ""
 		}, checkAgentVersions},
-		{"accounts-work", "all accounts are connected and healthy", func(env *checkEnv) string {
+		{"accounts-work", "all accounts are connected and healthy", func(env *checkInput) string {
 			if env.Accounts == nil {
 				return "requires a running bridge"
 			}
 			return ""
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			return append(checkAccountHealth(env), checkUnservedAccounts(env)...)
 		}},
 	}
 }
 
 // checkUnservedAccounts reports only a warning, because in a large fleet some agent is always restarting.
-func checkUnservedAccounts(env *checkEnv) []Finding {
+func checkUnservedAccounts(env *checkInput) []Finding {
 	if len(env.Unserved) == 0 {
 		return nil
 	}
 	names := slices.Sorted(slices.Values(env.Unserved))
-	summary := strings.Join(names[:min(len(names), maxListed)], ", ")
-	if omitted := len(names) - maxListed; omitted > 0 {
+	summary := strings.Join(names[:min(len(names), maxListedNames)], ", ")
+	if omitted := len(names) - maxListedNames; omitted > 0 {
 		summary += fmt.Sprintf(" and %d more", omitted)
 	}
 	return warningFinding("no agent is connected for "+summary+", so deployments fail and Spinnaker shows the last known state",
 		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Word(names[0])))
 }
 
-func isReleaseVersion(env string) bool {
-	_, err := version.ParseGeneric(env)
+func isReleaseVersion(text string) bool {
+	_, err := version.ParseGeneric(text)
 	return err == nil
 }
 
 // maxListed is the maximum number of agents or accounts that a check lists by name.
-const maxListed = 10
+const maxListedNames = 10
 
-func checkAgentVersions(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkAgentVersions(_ context.Context, env *checkInput) (findings []Finding) {
 	omitted := 0
 	for _, a := range env.Agents {
 		if a.OutdatedReason == "" {
 			continue
 		}
-		if len(findings) == maxListed {
+		if len(findings) == maxListedNames {
 			omitted++
 			continue
 		}
@@ -148,12 +148,12 @@ func checkAgentVersions(_ context.Context, env *checkEnv) (findings []Finding) {
 	return findings
 }
 
-func checkAccountHealth(env *checkEnv) (findings []Finding) {
+func checkAccountHealth(env *checkInput) (findings []Finding) {
 	omitted := 0
 	for _, name := range slices.Sorted(maps.Keys(env.Accounts)) {
 		switch problem := env.Accounts[name]; {
 		case problem == "":
-		case len(findings) == maxListed:
+		case len(findings) == maxListedNames:
 			omitted++
 		default:
 			findings = append(findings, errorFinding("account "+name+": "+problem,

@@ -15,19 +15,19 @@ type Groups struct {
 // groupChecks returns checks that report only warnings. An error would fail the scripts that check an installation,
 // although a failed deploy or an empty group does not mean that the installation is broken.
 func groupChecks() []check {
-	groupsSkipReason := func(env *checkEnv) string {
+	groupsSkipReason := func(env *checkInput) string {
 		if env.Groups == nil {
 			return "no groups are defined, or the bridge is not running"
 		}
 		return ""
 	}
 	return []check{
-		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkHiddenGroups},
+		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkUnavailableGroups},
 		{"groups-rollouts", "no rollout is stopped, interrupted or paused", groupsSkipReason, checkRollouts},
 	}
 }
 
-func checkHiddenGroups(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, problem := range env.Groups.Hidden {
 		findings = append(findings, warningFinding(problem, `Spinnaker cannot use the group until its definition or its accounts `+
 			`are fixed; run "fairlead group list" to see its members`)...)
@@ -35,7 +35,7 @@ func checkHiddenGroups(_ context.Context, env *checkEnv) (findings []Finding) {
 	return findings
 }
 
-func checkRollouts(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.Rollouts {
 		findings = append(findings, warningFinding(f.Text, f.Fix)...)
 	}

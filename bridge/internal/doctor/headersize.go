@@ -41,7 +41,7 @@ func NewAccountsHeader(names []string, profiles []Profile) *AccountsHeader {
 	for _, profile := range profiles {
 		for path, name := range profile.values {
 			// Artifact accounts are not in the header.
-			if providerAccountName.MatchString(path) {
+			if providerAccountNamePattern.MatchString(path) {
 				names = append(names, name)
 			}
 		}
@@ -51,23 +51,23 @@ func NewAccountsHeader(names []string, profiles []Profile) *AccountsHeader {
 	return &AccountsHeader{Accounts: len(names), Bytes: len(strings.Join(names, ","))}
 }
 
-var providerAccountName = regexp.MustCompile(`^[a-z]+\.accounts\[\d+]\.name$`)
+var providerAccountNamePattern = regexp.MustCompile(`^[a-z]+\.accounts\[\d+]\.name$`)
 
 func (h *AccountsHeader) requestBytes() int { return h.Bytes + otherHeaderBytes }
 
-func (h *AccountsHeader) isNear(limit int) bool {
+func (h *AccountsHeader) isNearLimit(limit int) bool {
 	return float64(h.requestBytes()) > float64(limit)*headerWarningPercent/100
 }
 
-func (h *AccountsHeader) usage() string {
+func (h *AccountsHeader) describeSize() string {
 	return fmt.Sprintf("with X-SPINNAKER-ACCOUNTS for %d accounts, request headers take about %d bytes", h.Accounts,
 		h.requestBytes())
 }
 
 // fix recommends a limit that leaves room for growth.
-func (h *AccountsHeader) fix() string {
+func (h *AccountsHeader) recommendedFix() string {
 	limit := recommendedHeaderLimit
-	for h.isNear(limit) {
+	for h.isNearLimit(limit) {
 		limit *= 2
 	}
 	return fmt.Sprintf("set %s and %s to %dKB for all Spinnaker services and restart them; "+
@@ -76,13 +76,13 @@ func (h *AccountsHeader) fix() string {
 }
 
 // compare checks the header against a known limit. source states where the limit comes from.
-func (h *AccountsHeader) compare(limit int, source string) []Finding {
-	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.usage(), limit, source)
+func (h *AccountsHeader) checkAgainstLimit(limit int, source string) []Finding {
+	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.describeSize(), limit, source)
 	switch {
 	case h.requestBytes() > limit:
-		return errorFinding(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.fix())
-	case h.isNear(limit):
-		return warningFinding(text+"; above the limit, requests fail with HTTP 400", h.fix())
+		return errorFinding(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.recommendedFix())
+	case h.isNearLimit(limit):
+		return warningFinding(text+"; above the limit, requests fail with HTTP 400", h.recommendedFix())
 	}
 	return []Finding{{Level: OK, Text: text}}
 }
@@ -90,15 +90,15 @@ func (h *AccountsHeader) compare(limit int, source string) []Finding {
 // unknownLimitFindings warns if the default limit would be too low, and otherwise skips the check.
 func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	text := "Clouddriver's header limit is unknown: " + reason
-	if !h.isNear(defaultHeaderLimit) {
+	if !h.isNearLimit(defaultHeaderLimit) {
 		return []Finding{{Level: Skipped, Text: text}}
 	}
-	return warningFinding(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.usage(), defaultHeaderLimit),
-		h.fix())
+	return warningFinding(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
+		h.recommendedFix())
 }
 
 func headerChecks() []check {
-	return []check{{name: "clouddriver-header-size", run: checkHeaderSize, skipReason: func(env *checkEnv) string {
+	return []check{{name: "clouddriver-header-size", run: checkHeaderSize, skipReason: func(env *checkInput) string {
 		if env.AccountsHeader == nil {
 			return "requires a running bridge, or --config and a database that a bridge has used"
 		}
@@ -106,11 +106,11 @@ func headerChecks() []check {
 	}}}
 }
 
-func checkHeaderSize(_ context.Context, env *checkEnv) []Finding {
+func checkHeaderSize(_ context.Context, env *checkInput) []Finding {
 	header := env.AccountsHeader
 	switch {
 	case header.LimitBytes > 0:
-		return header.compare(header.LimitBytes, "reported by the plugin")
+		return header.checkAgainstLimit(header.LimitBytes, "reported by the plugin")
 	case len(env.Profiles) == 0:
 		return header.unknownLimitFindings("no plugin has reported it (to check the profiles, pass --config and --profile)")
 	}
@@ -131,21 +131,21 @@ func checkHeaderSize(_ context.Context, env *checkEnv) []Finding {
 		limits = append(limits, limit)
 	}
 	if len(limits) == 0 {
-		return header.compare(defaultHeaderLimit, "the default; not set in "+profile.Name)
+		return header.checkAgainstLimit(defaultHeaderLimit, "the default; not set in "+profile.Name)
 	}
-	findings := header.compare(slices.Min(limits), "set in "+profile.Name)
-	if len(unset) > 0 && findings[0].Level == OK && header.isNear(defaultHeaderLimit) {
+	findings := header.checkAgainstLimit(slices.Min(limits), "set in "+profile.Name)
+	if len(unset) > 0 && findings[0].Level == OK && header.isNearLimit(defaultHeaderLimit) {
 		return header.unknownLimitFindings(fmt.Sprintf("%s does not set %s, and the name that applies depends on the version",
 			profile.Name, unset[0]))
 	}
 	return findings
 }
 
-var dataSize = regexp.MustCompile(`^(\d{1,9})\s*(B|KB|MB)?$`)
+var dataSizePattern = regexp.MustCompile(`^(\d{1,9})\s*(B|KB|MB)?$`)
 
 // parseDataSize parses a positive size in Spring's notation, in which 1KB is 1,024 bytes.
 func parseDataSize(value string) (bytes int, ok bool) {
-	match := dataSize.FindStringSubmatch(strings.TrimSpace(value))
+	match := dataSizePattern.FindStringSubmatch(strings.TrimSpace(value))
 	if match == nil {
 		return 0, false
 	}

@@ -32,12 +32,12 @@ func ReadProfile(name string, content []byte) (Profile, error) {
 	p := Profile{Name: name, values: map[string]string{}}
 	documents, err := textfile.Documents(name, content)
 	for _, d := range documents { // As in Spring, later documents override earlier ones.
-		p.add("", d, 0)
+		p.addValues("", d, 0)
 	}
 	return p, err
 }
 
-func (p *Profile) add(path string, n *yaml.Node, depth int) {
+func (p *Profile) addValues(path string, n *yaml.Node, depth int) {
 	if depth > maxProfileDepth || len(p.values) > maxProfileValues {
 		return
 	}
@@ -45,11 +45,11 @@ func (p *Profile) add(path string, n *yaml.Node, depth int) {
 	case yaml.MappingNode:
 		keys, _ := yamltree.Keys(n, normalizeKey)
 		for _, k := range keys {
-			p.add(strings.TrimPrefix(path+"."+k.Name.Value, "."), k.Value, depth+1)
+			p.addValues(strings.TrimPrefix(path+"."+k.Name.Value, "."), k.Value, depth+1)
 		}
 	case yaml.SequenceNode:
 		for i, item := range n.Content {
-			p.add(fmt.Sprintf("%s[%d]", path, i), yamltree.Resolve(item), depth+1)
+			p.addValues(fmt.Sprintf("%s[%d]", path, i), yamltree.Resolve(item), depth+1)
 		}
 	default:
 		p.values[normalizeKey(path)] = n.Value
@@ -62,7 +62,7 @@ func normalizeKey(path string) string {
 }
 
 // mergedProfile returns all profiles merged into one.
-func (env *checkEnv) mergedProfile() Profile {
+func (env *checkInput) mergedProfile() Profile {
 	merged := Profile{values: map[string]string{}}
 	var names []string
 	for _, p := range env.Profiles {
@@ -78,7 +78,7 @@ func (env *checkEnv) mergedProfile() Profile {
 func (p Profile) get(path string) string { return p.values[normalizeKey(path)] }
 
 // items returns the values of a list, which may be a YAML sequence or a comma-separated string.
-func (p Profile) items(path string) (all []string) {
+func (p Profile) getList(path string) (all []string) {
 	for i := 0; ; i++ {
 		value, ok := p.values[fmt.Sprintf("%s[%d]", normalizeKey(path), i)]
 		if !ok {
@@ -95,7 +95,7 @@ func (p Profile) items(path string) (all []string) {
 func isTrue(value string) bool { return strings.EqualFold(value, "true") }
 
 func spinnakerChecks() []check {
-	profileSkipReason := func(env *checkEnv) string {
+	profileSkipReason := func(env *checkInput) string {
 		if len(env.Profiles) == 0 {
 			return "requires a Clouddriver profile; pass --profile clouddriver-local.yml"
 		}
@@ -113,18 +113,18 @@ func spinnakerChecks() []check {
 		},
 		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits", profileSkipReason, checkNameLengths},
 		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", profileSkipReason, checkRetries},
-		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkEnv) string {
+		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkInput) string {
 			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
 			return cmp.Or(profileSkipReason(env), fiatSkipReason(env))
 		}, checkFiatNotification},
-		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(env *checkEnv) string {
+		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(env *checkInput) string {
 			if env.Config == nil {
 				return "the bridge configuration is not available"
 			}
 			return profileSkipReason(env)
-		}, func(_ context.Context, env *checkEnv) []Finding {
+		}, func(_ context.Context, env *checkInput) []Finding {
 			p := env.mergedProfile()
 			if value := p.get("sql.tableNamespace"); value != env.Config.Cache.TableNamespace {
 				return errorFinding(
@@ -143,7 +143,7 @@ func spinnakerChecks() []check {
 }
 
 // fiatSkipReason returns why the Fiat check does not apply to a bridge without fiat.url, or "" if it applies.
-func fiatSkipReason(env *checkEnv) string {
+func fiatSkipReason(env *checkInput) string {
 	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
 	case env.Config.Fiat.URL != "" || isTrue(enabled):
 		return ""
@@ -157,7 +157,7 @@ func fiatSkipReason(env *checkEnv) string {
 
 // checkFiatNotification warns if Clouddriver uses Fiat but fiat.url is not set. See FiatClientConfigurationProperties
 // (services.fiat).
-func checkFiatNotification(_ context.Context, env *checkEnv) []Finding {
+func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
 	if env.Config.Fiat.URL != "" {
 		return nil
@@ -170,7 +170,7 @@ func checkFiatNotification(_ context.Context, env *checkEnv) []Finding {
 	)
 }
 
-func checkSQLCache(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkSQLCache(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	if !isTrue(p.get("sql.enabled")) || !isTrue(p.get("sql.cache.enabled")) {
 		findings = append(
@@ -201,7 +201,7 @@ func checkSQLCache(_ context.Context, env *checkEnv) (findings []Finding) {
 	return findings
 }
 
-func checkArmoryPlugin(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	for _, path := range []string{"spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "armory.kubesvc.enabled"} {
 		if isTrue(p.get(path)) {
@@ -209,14 +209,14 @@ func checkArmoryPlugin(_ context.Context, env *checkEnv) (findings []Finding) {
 				findings,
 				errorFinding(
 					fmt.Sprintf("the Armory Scale Agent plugin is still enabled (%s: %s)", p.Name, path),
-					afterMigrationPrefix+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
+					afterMigrationAdvice+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
 				)...)
 		}
 	}
 	return findings
 }
 
-func checkFairleadPlugin(_ context.Context, env *checkEnv) []Finding {
+func checkFairleadPlugin(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
 	if isTrue(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
 		return nil
@@ -232,7 +232,7 @@ func checkFairleadPlugin(_ context.Context, env *checkEnv) []Finding {
 }
 
 // checkAccountStorage checks that Clouddriver's account storage is enabled if account scanning is configured.
-func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
+func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
 	scanSetting := ""
 	for _, root := range []string{"kubesvc.", "armory.kubesvc."} {
@@ -241,7 +241,7 @@ func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 		if value := p.get(path); value != "" && value != "false" && value != "NONE" {
 			scanSetting = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
 		}
-		if path = root + "dynamicAccounts.namePatterns"; len(p.items(path)) > 0 {
+		if path = root + "dynamicAccounts.namePatterns"; len(p.getList(path)) > 0 {
 			scanSetting = fmt.Sprintf("%s is set in %s", path, p.Name)
 		}
 	}
@@ -266,7 +266,7 @@ func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 					value,
 					p.Name,
 				),
-				storageFix,
+				accountStorageFix,
 			)
 		}
 	}
@@ -282,15 +282,15 @@ func checkAccountStorage(_ context.Context, env *checkEnv) []Finding {
 			p.Name,
 			joinNames(unset),
 		),
-		storageFix,
+		accountStorageFix,
 	)
 }
 
-const storageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
+const accountStorageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
 
 // checkNameLengths checks that Clouddriver uses the limits that proto/cats assumes: the SqlConstraints for MySQL (1.28
 // to 2026.3).
-func checkNameLengths(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	for _, limit := range []struct{ path, stock string }{
 		{"sql.constraints.maxTableNameLength", "64"}, {"sql.constraints.maxIdLength", "352"},
@@ -334,12 +334,12 @@ var unknownOutcomeMessages = []string{
 	"the server was unable to return a response in the time allotted",
 }
 
-func checkRetries(_ context.Context, env *checkEnv) (findings []Finding) {
+func checkRetries(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	if !isTrue(p.get("kubernetes.jobExecutor.retries.enabled")) {
 		return nil
 	}
-	for _, message := range p.items("kubernetes.jobExecutor.retries.retryableErrorMessages") {
+	for _, message := range p.getList("kubernetes.jobExecutor.retries.retryableErrorMessages") {
 		value := strings.TrimSpace(message)
 		overlaps := func(text string) bool {
 			return strings.Contains(strings.ToLower(text), strings.ToLower(value)) ||

@@ -48,7 +48,7 @@ func showCommand(o *cmdutil.Options) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			response, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: args[0]})
 			if err != nil {
-				return o.ExplainGroupName(c.Context(), args[0], err)
+				return o.ExplainErrorIfGroup(c.Context(), args[0], err)
 			}
 			return o.Print(c.OutOrStdout(), response,
 				func(w io.Writer) { printAccount(o, w, response, time.Now()) })
@@ -58,39 +58,39 @@ func showCommand(o *cmdutil.Options) *cobra.Command {
 
 func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse, now time.Time) {
 	a := r.GetAccount()
-	output.Row(w, "ACCOUNT", a.GetName())
-	output.Row(w, "HEALTH", accounthealth.Of(a).String())
-	if reason := accountReason(a); reason != "" {
-		output.Row(w, "REASON", reason)
+	output.PrintRow(w, "ACCOUNT", a.GetName())
+	output.PrintRow(w, "HEALTH", accounthealth.Of(a).String())
+	if reason := unhealthyReason(a); reason != "" {
+		output.PrintRow(w, "REASON", reason)
 	}
 	if a.GetSince() != nil {
-		output.Row(w, "SINCE", output.Ago(a.GetSince(), now))
+		output.PrintRow(w, "SINCE", output.FormatAgo(a.GetSince(), now))
 	}
-	output.Row(w, "CONNECTION", accounthealth.Connection(a))
+	output.PrintRow(w, "CONNECTION", accounthealth.Connection(a))
 	if a.GetConnectedSince() != nil {
-		output.Row(w, "CONNECTED", output.Ago(a.GetConnectedSince(), now))
+		output.PrintRow(w, "CONNECTED", output.FormatAgo(a.GetConnectedSince(), now))
 	}
-	output.Row(w, "LABELS", labels.Set(a.GetLabels()).String())
-	output.Row(w, "AGENT", a.GetAgent())
-	output.Row(w, "BRIDGES", output.TruncateList(a.GetBridges()))
-	output.Row(w, "KUBERNETES", a.GetServerVersion())
-	output.Row(w, "NAMESPACES", fmt.Sprint(a.GetNamespaces()))
+	output.PrintRow(w, "LABELS", labels.Set(a.GetLabels()).String())
+	output.PrintRow(w, "AGENT", a.GetAgent())
+	output.PrintRow(w, "BRIDGES", output.TruncateList(a.GetBridges()))
+	output.PrintRow(w, "KUBERNETES", a.GetServerVersion())
+	output.PrintRow(w, "NAMESPACES", fmt.Sprint(a.GetNamespaces()))
 	if live, pending := a.GetKindsLive(), a.GetKindsPending(); len(live)+len(pending) == 0 &&
 		a.GetState() == "connected" {
-		output.Row(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
+		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
 	} else {
-		output.Row(w, "KINDS LIVE", strings.Join(live, ", "))
-		output.Row(w, "KINDS PENDING", strings.Join(pending, ", "))
+		output.PrintRow(w, "KINDS LIVE", strings.Join(live, ", "))
+		output.PrintRow(w, "KINDS PENDING", strings.Join(pending, ", "))
 	}
-	output.Row(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
+	output.PrintRow(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
 	if len(r.GetFindings()) == 0 {
-		output.Row(w, "PROBLEMS", "none")
+		output.PrintRow(w, "PROBLEMS", "none")
 	}
 	if o.IsWide() {
 		var declared map[string]any
 		if json.Unmarshal([]byte(r.GetDeclaration()), &declared) == nil {
 			compact, _ := json.Marshal(declared) // A decoded JSON value always encodes.
-			output.Row(w, "SETTINGS", string(compact))
+			output.PrintRow(w, "SETTINGS", string(compact))
 		}
 	}
 	for _, f := range r.GetFindings() {

@@ -168,7 +168,7 @@ Bridges also run this comparison automatically every few minutes (cache.checkInt
 			for _, g := range groups {
 				if g.GetGaveUp() {
 					return fmt.Errorf("account %q: the cache for %s is still out of sync after two attempts; "+
-						"see the bridge's log for the resources that cannot be stored", args[0], resyncGroupName(g))
+						"see the bridge's log for the resources that cannot be stored", args[0], describeRowGroup(g))
 				}
 			}
 			return nil
@@ -179,7 +179,7 @@ Bridges also run this comparison automatically every few minutes (cache.checkInt
 	return resync
 }
 
-func resyncGroupName(g *adminv1.ResyncedGroup) string {
+func describeRowGroup(g *adminv1.ResyncedGroup) string {
 	if g.GetLinkedKind() == "" {
 		return g.GetKind()
 	}
@@ -187,7 +187,7 @@ func resyncGroupName(g *adminv1.ResyncedGroup) string {
 }
 
 func printResync(w io.Writer, groups []*adminv1.ResyncedGroup) {
-	output.Row(w, "KIND", "LINKED KIND", "RESULT")
+	output.PrintRow(w, "KIND", "LINKED KIND", "RESULT")
 	for _, g := range groups {
 		result := "in sync"
 		switch {
@@ -196,6 +196,6 @@ func printResync(w io.Writer, groups []*adminv1.ResyncedGroup) {
 		case g.GetDiffered():
 			result = "repaired"
 		}
-		output.Row(w, g.GetKind(), g.GetLinkedKind(), result)
+		output.PrintRow(w, g.GetKind(), g.GetLinkedKind(), result)
 	}
 }

@@ -65,7 +65,7 @@ func TestPrintScans_DistinguishesRejectedUpdates(t *testing.T) {
 			Refused: map[string]string{"served": "context: no context", "new": "kubeconfigContents: missing"},
 		},
 	}
-	printScans(&out, found, []*adminv1.DynamicAccount{{Name: "served", State: "ACTIVE"}}, time.Now())
+	printScanResults(&out, found, []*adminv1.DynamicAccount{{Name: "served", State: "ACTIVE"}}, time.Now())
 	for _, want := range []string{"update rejected\tserved\tcontext: no context",
 		"not adopted\tnew\tkubeconfigContents"} {
 		if !strings.Contains(out.String(), want) {

@@ -23,7 +23,7 @@ import (
 func dynamicCommands(o *cmdutil.Options) []*cobra.Command {
 	return []*cobra.Command{
 		addAccountCommand(o), dynamicListCommand(o),
-		changeCommand(o, "activate", &cobra.Command{
+		dynamicChangeCommand(o, "activate", &cobra.Command{
 			Short: "Assign inactive dynamic accounts to agents",
 			Long: `Assign dynamic accounts to agents, which makes the accounts available in Spinnaker.
 
@@ -31,7 +31,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account activate prod-eu
   fairlead account activate 'shop-*' --zone eu`,
 		}),
-		changeCommand(o, "deactivate", &cobra.Command{
+		dynamicChangeCommand(o, "deactivate", &cobra.Command{
 			Short: "Take dynamic accounts out of service but keep their definitions",
 			Long: `Unassign dynamic accounts from their agents and remove them from Clouddriver.
 
@@ -42,7 +42,7 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account deactivate prod-eu
   fairlead account deactivate 'shop-*' --dry-run`,
 		}),
-		changeCommand(o, "seal", &cobra.Command{
+		dynamicChangeCommand(o, "seal", &cobra.Command{
 			Short: "Replace a kubeconfig in Clouddriver's storage with a reference",
 			Long: `Replace the kubeconfig in Clouddriver's account storage with a reference to the encrypted copy
 that the bridge stores. Run "fairlead account unseal" to restore the kubeconfig.
@@ -51,14 +51,14 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account seal prod-eu
   fairlead account seal 'prod-*' --history`,
 		}),
-		changeCommand(o, "unseal", &cobra.Command{
+		dynamicChangeCommand(o, "unseal", &cobra.Command{
 			Short: "Restore a kubeconfig in Clouddriver's storage",
 			Long: `Restore the kubeconfig in Clouddriver's account storage. This undoes "fairlead account seal".
 
 ACCOUNT is a name or a pattern, in which * matches any characters.`,
 			Example: `  fairlead account unseal prod-eu`,
 		}),
-		changeCommand(o, "delete", &cobra.Command{
+		dynamicChangeCommand(o, "delete", &cobra.Command{
 			Hidden: true,
 			Short:  "Delete dynamic accounts",
 			Long: `Delete dynamic accounts, including their definitions and cached resources.
@@ -70,11 +70,11 @@ Prefer "fairlead account remove", which works for every account.`,
 
 // addFlags are the flags of "account add".
 type addFlags struct {
-	kubeconfig, file, zone  string
-	labels                  map[string]string
-	namespaces, read, write []string
-	inactive, dryRun        bool
-	wait                    time.Duration
+	kubeconfigFile, definitionsFile, zone string
+	labels                                map[string]string
+	namespaces, readRoles, writeRoles     []string
+	inactive, dryRun                      bool
+	waitTimeout                           time.Duration
 }
 
 func addAccountCommand(o *cmdutil.Options) *cobra.Command {
@@ -113,43 +113,43 @@ kubeconfigContents field.`,
 					Definitions: definitions,
 					Activate:    !f.inactive,
 					DryRun:      f.dryRun,
-					WaitMs:      waitMs(f.wait),
+					WaitMs:      toMilliseconds(f.waitTimeout),
 				}))
 			if err != nil {
 				return err
 			}
-			return reportResults(o, c, response.Msg.GetResults(), f.wait, f.dryRun)
+			return printChangeResults(o, c, response.Msg.GetResults(), f.waitTimeout, f.dryRun)
 		},
 	}
 	flags := add.Flags()
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
+	flags.StringVar(&f.kubeconfigFile, "kubeconfig", "",
 		"kubeconfig file for the account; any referenced certificate and token files are embedded")
-	flags.StringVarP(&f.file, "file", "f", "", "JSON or YAML file with account definitions, or - for standard input")
+	flags.StringVarP(&f.definitionsFile, "file", "f", "", "JSON or YAML file with account definitions, or - for standard input")
 	flags.StringVar(&f.zone, "zone", "", "assign the account only to agents in this zone")
 	flags.StringSliceVar(&f.namespaces, "namespaces", nil, "restrict the account to these namespaces")
-	flags.StringSliceVar(&f.read, "read", nil, "allow only these roles to view the account (permissions.READ)")
-	flags.StringSliceVar(&f.write, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
+	flags.StringSliceVar(&f.readRoles, "read", nil, "allow only these roles to view the account (permissions.READ)")
+	flags.StringSliceVar(&f.writeRoles, "write", nil, "allow only these roles to deploy to the account (permissions.WRITE)")
 	flags.StringToStringVar(&f.labels, "labels", nil, "labels for the account, such as env=prod,region=eu")
 	flags.BoolVar(&f.inactive, "inactive", false, "store the account without assigning it to an agent")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen without changing anything")
-	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait for an agent to serve the account")
+	flags.DurationVar(&f.waitTimeout, "wait", 30*time.Second, "how long to wait for an agent to serve the account")
 	return add
 }
 
 func (f *addFlags) validate(args []string) error {
 	switch {
-	case f.file != "" && (len(args) > 0 || f.kubeconfig != ""):
+	case f.definitionsFile != "" && (len(args) > 0 || f.kubeconfigFile != ""):
 		return cmdutil.UsageErrorf("--file cannot be combined with ACCOUNT or --kubeconfig")
-	case f.file == "" && (len(args) == 0 || f.kubeconfig == ""):
+	case f.definitionsFile == "" && (len(args) == 0 || f.kubeconfigFile == ""):
 		return cmdutil.UsageErrorf("specify either ACCOUNT and --kubeconfig, or --file")
 	}
-	return validateWait(f.wait)
+	return validateWaitTimeout(f.waitTimeout)
 }
 
 func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.AdminServiceClient,
 	args []string) ([]string, error) {
-	if f.file != "" {
-		return readDefinitions(f.file)
+	if f.definitionsFile != "" {
+		return readDefinitions(f.definitionsFile)
 	}
 	// The new definition replaces the stored one, so start from the stored one to keep the other settings.
 	definition := map[string]any{}
@@ -164,7 +164,7 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 		}
 	}
 	context, _ := definition["context"].(string)
-	content, err := inlineKubeconfig(f.kubeconfig, context)
+	content, err := inlineKubeconfig(f.kubeconfigFile, context)
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
@@ -178,7 +178,7 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 	if len(f.namespaces) > 0 {
 		definition["namespaces"] = f.namespaces
 	}
-	for permission, roles := range map[string][]string{"READ": f.read, "WRITE": f.write} {
+	for permission, roles := range map[string][]string{"READ": f.readRoles, "WRITE": f.writeRoles} {
 		if len(roles) > 0 {
 			permissions, ok := definition["permissions"].(map[string]any)
 			if !ok {
@@ -193,16 +193,16 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 }
 
 // maxWait is the longest wait that a bridge accepts.
-const maxWait = 2 * time.Minute
+const maxWaitTimeout = 2 * time.Minute
 
-func validateWait(d time.Duration) error {
-	if d < 0 || d > maxWait {
-		return cmdutil.UsageErrorf("--wait must be between 0 and %s, got %s", maxWait, d)
+func validateWaitTimeout(d time.Duration) error {
+	if d < 0 || d > maxWaitTimeout {
+		return cmdutil.UsageErrorf("--wait must be between 0 and %s, got %s", maxWaitTimeout, d)
 	}
 	return nil
 }
 
-func waitMs(d time.Duration) uint32 { return uint32(d.Milliseconds()) }
+func toMilliseconds(d time.Duration) uint32 { return uint32(d.Milliseconds()) }
 
 func dynamicListCommand(o *cmdutil.Options) *cobra.Command {
 	var request adminv1.ListDynamicAccountsRequest
@@ -221,8 +221,8 @@ instead of being declared in an agent configuration.`,
 			}
 			names := output.Names(response.GetAccounts(), (*adminv1.DynamicAccount).GetName)
 			return o.PrintList(c.OutOrStdout(), response, names, func(w io.Writer) {
-				printDynamic(w, response.GetAccounts(), time.Now())
-				printScans(w, response.GetFound(), response.GetAccounts(), time.Now())
+				printDynamicAccounts(w, response.GetAccounts(), time.Now())
+				printScanResults(w, response.GetFound(), response.GetAccounts(), time.Now())
 			})
 		},
 	}
@@ -232,40 +232,41 @@ instead of being declared in an agent configuration.`,
 	return cmdutil.WithNameOutput(list)
 }
 
-func printDynamic(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time) {
+func printDynamicAccounts(w io.Writer, accounts []*adminv1.DynamicAccount, now time.Time) {
 	if len(accounts) == 0 {
 		fmt.Fprintln(w, `No dynamic accounts found. Run "fairlead account add" to add one.`)
 		return
 	}
-	output.Row(w, "ACCOUNT", "STATE", "AGE", "ASSIGNMENT", "AGENT", "SOURCE", "REASON")
+	output.PrintRow(w, "ACCOUNT", "STATE", "AGE", "ASSIGNMENT", "AGENT", "SOURCE", "REASON")
 	for _, a := range accounts {
-		output.Row(w, a.GetName(), a.GetState(), strings.TrimSuffix(output.Ago(a.GetSince(), now), " ago"),
+		output.PrintRow(w, a.GetName(), a.GetState(), strings.TrimSuffix(output.FormatAgo(a.GetSince(), now), " ago"),
 			a.GetPlace(), a.GetAgent(), a.GetSource(), a.GetReason())
 	}
 }
 
 // printScans prints the results of the bridges' scans of Clouddriver's accounts.
-func printScans(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
+func printScanResults(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
 	for _, f := range scans {
 		if f.GetProblem() != "" {
 			fmt.Fprintf(w, "\nThe scan of Clouddriver's %s accounts failed (%s, bridge %s): %s\n",
-				f.GetSource(), output.Ago(f.GetAt(), now), f.GetBridge(), f.GetProblem())
+				f.GetSource(), output.FormatAgo(f.GetAt(), now), f.GetBridge(), f.GetProblem())
 			continue
 		}
 		fmt.Fprintf(w, "\nScan of Clouddriver's %s accounts: %d found, %d matching, %d waiting for the next scan (%s, bridge %s).\n",
-			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), output.Ago(f.GetAt(), now), f.GetBridge())
+			f.GetSource(), f.GetSeen(), f.GetMatching(), f.GetWaiting(), output.FormatAgo(f.GetAt(), now),
+			f.GetBridge())
 		for _, name := range slices.Sorted(maps.Keys(f.GetRefused())) {
 			label := "not adopted"
 			if slices.ContainsFunc(accounts, func(a *adminv1.DynamicAccount) bool { return a.GetName() == name }) {
 				label = "update rejected"
 			}
-			output.Row(w, label, name, f.GetRefused()[name])
+			output.PrintRow(w, label, name, f.GetRefused()[name])
 		}
 	}
 }
 
 // changeCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
-func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
+func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
 	request := adminv1.ChangeDynamicAccountsRequest{Change: change}
 	var yes bool
 	var wait time.Duration
@@ -275,15 +276,15 @@ func changeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.C
 			return fmt.Errorf("deleting %s also deletes the stored definition and cached resources; add --yes to confirm",
 				strings.Join(args, ", "))
 		}
-		if err := validateWait(wait); err != nil {
+		if err := validateWaitTimeout(wait); err != nil {
 			return err
 		}
-		request.Names, request.WaitMs = args, waitMs(wait)
+		request.Names, request.WaitMs = args, toMilliseconds(wait)
 		response, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &request)
 		if err != nil {
 			return err
 		}
-		err = reportResults(o, c, response.GetResults(), wait, request.DryRun)
+		err = printChangeResults(o, c, response.GetResults(), wait, request.DryRun)
 		if err != nil && change == "delete" && slices.ContainsFunc(response.GetResults(), isUnknownAccount) {
 			return cmdutil.NewError(o.ExitCode(err), err.Error()+
 				`; to remove an account that is not dynamic, run "fairlead account remove ACCOUNT --yes"`)
@@ -314,11 +315,11 @@ var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIV
 
 // reportResults prints the result for each account, and returns an error if a change failed. If the command waited, a
 // change that is still pending counts as failed.
-func reportResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
+func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
 	waited, failed := wait > 0 && !dryRun, 0
 	err := o.Print(c.OutOrStdout(), &adminv1.PutDynamicAccountsResponse{Results: list}, func(w io.Writer) {
-		output.Row(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
+		output.PrintRow(w, "ACCOUNT", "RESULT", "STATE", "ASSIGNMENT", "REASON")
 		for _, r := range list {
 			state, reason := r.GetAccount().GetState(), r.GetReason()
 			if r.GetAccount() == nil && r.GetReason() == "" {
@@ -327,7 +328,7 @@ func reportResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dynamic
 			if reason == "" {
 				reason = r.GetAccount().GetReason()
 			}
-			output.Row(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
+			output.PrintRow(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
 		}
 		if dryRun {
 			fmt.Fprintln(w, "\nDry run: nothing was changed.")

@@ -15,16 +15,16 @@ import (
 
 // accountFilter selects accounts by name, state and labels. An account must match all three.
 type accountFilter struct {
-	patterns, states []string
-	selector         labels.Selector
+	namePatterns, states []string
+	selector             labels.Selector
 }
 
 func newAccountFilter(patterns, states []string, selector string) (*accountFilter, error) {
-	f := &accountFilter{patterns: patterns}
+	f := &accountFilter{namePatterns: patterns}
 	for _, state := range states {
 		lower := strings.ToLower(strings.TrimSpace(state))
-		if !slices.Contains(States(), lower) {
-			return nil, cmdutil.UsageErrorf("--state: unknown state %q; valid states are %s", state, strings.Join(States(), ", "))
+		if !slices.Contains(StateFilterValues(), lower) {
+			return nil, cmdutil.UsageErrorf("--state: unknown state %q; valid states are %s", state, strings.Join(StateFilterValues(), ", "))
 		}
 		f.states = append(f.states, lower)
 	}
@@ -36,7 +36,7 @@ func newAccountFilter(patterns, states []string, selector string) (*accountFilte
 }
 
 // States returns the valid values of "account list --state": the health values, then the API's states.
-func States() []string {
+func StateFilterValues() []string {
 	var states []string
 	for _, state := range slices.Concat(output.Names(accounthealth.All(), accounthealth.Health.String),
 		[]string{"connected", "stale", "paused", "released", "refused"}, DynamicStates()) {
@@ -52,7 +52,7 @@ func DynamicStates() []string {
 }
 
 func (f *accountFilter) isEmpty() bool {
-	return len(f.patterns)+len(f.states) == 0 && f.selector.Empty()
+	return len(f.namePatterns)+len(f.states) == 0 && f.selector.Empty()
 }
 
 func (f *accountFilter) matches(a *adminv1.Account) bool {
@@ -61,7 +61,7 @@ func (f *accountFilter) matches(a *adminv1.Account) bool {
 		return state == a.GetState() || strings.EqualFold(state, accounthealth.Of(a).String()) ||
 			state == "frozen" && a.GetFreeze() != nil
 	}
-	return (len(f.patterns) == 0 || glob.MatchAny(f.patterns, a.GetName())) &&
+	return (len(f.namePatterns) == 0 || glob.MatchAny(f.namePatterns, a.GetName())) &&
 		(len(f.states) == 0 || slices.ContainsFunc(f.states, hasState)) &&
 		f.selector.Matches(labels.Set(a.GetLabels()))
 }

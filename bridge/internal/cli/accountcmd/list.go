@@ -58,7 +58,7 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 	// Bridges that report no health report no labels either, so a selector such as env!=prod would match everything.
 	if all := response.GetAccounts(); !filter.selector.Empty() && len(all) > 0 && all[0].GetHealth() == "" {
 		return cmdutil.NewError(cmdutil.ExitUnreachable, fmt.Sprintf("%s does not report account labels; "+
-			"upgrade the bridge to use --selector", o.BridgeName()))
+			"upgrade the bridge to use --selector", o.DescribeBridge()))
 	}
 	if watch {
 		return watchAccounts(o, c, filter, response.GetAccounts())
@@ -79,9 +79,9 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 }
 
 func printAccounts(o *cmdutil.Options, w io.Writer, accounts []*adminv1.Account, now time.Time) {
-	output.Row(w, accountColumns(o.IsWide())...)
+	output.PrintRow(w, accountColumns(o.IsWide())...)
 	for _, a := range sortByUrgency(accounts) {
-		output.Row(w, accountCells(a, o.IsWide(), now)...)
+		output.PrintRow(w, accountCells(a, o.IsWide(), now)...)
 	}
 }
 
@@ -110,7 +110,7 @@ func accountColumns(wide bool) []string {
 }
 
 func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
-	lastSeen := output.Ago(a.GetLastSeen(), now)
+	lastSeen := output.FormatAgo(a.GetLastSeen(), now)
 	switch {
 	case a.GetState() == "released":
 		lastSeen = "" // The built-in provider may be serving it.
@@ -124,15 +124,15 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	cells := []string{a.GetName(), accounthealth.Of(a).String(), accounthealth.Connection(a), a.GetAgent(), lastSeen,
 		a.GetServerVersion(), fmt.Sprint(a.GetNamespaces()), kinds}
 	if wide {
-		cells = append(cells, output.Ago(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),
+		cells = append(cells, output.FormatAgo(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),
 			output.TruncateList(a.GetBridges()),
 			output.TruncateList(a.GetKindsPending()), labels.Set(a.GetLabels()).String())
 	}
-	return append(cells, accountReason(a))
+	return append(cells, unhealthyReason(a))
 }
 
 // accountReason returns why an account is not healthy, or "" if it is.
-func accountReason(a *adminv1.Account) string {
+func unhealthyReason(a *adminv1.Account) string {
 	var reasons []string
 	switch state := a.GetState(); state {
 	case "connected":

@@ -19,7 +19,7 @@ import (
 // removeFlags are the flags of "account remove".
 type removeFlags struct {
 	yes, dryRun, includeDynamic bool
-	wait                        time.Duration
+	waitTimeout                 time.Duration
 }
 
 func removeAccountCommand(o *cmdutil.Options) *cobra.Command {
@@ -48,7 +48,7 @@ For a change that you can undo, see the deactivate, pause, and release commands.
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be removed without changing anything")
 	flags.BoolVar(&f.includeDynamic, "include-dynamic", false,
 		"let patterns also match dynamic accounts, including connected ones")
-	flags.DurationVar(&f.wait, "wait", 30*time.Second, "how long to wait until dynamic accounts are removed")
+	flags.DurationVar(&f.waitTimeout, "wait", 30*time.Second, "how long to wait until dynamic accounts are removed")
 	return remove
 }
 
@@ -57,28 +57,28 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 		return cmdutil.UsageErrorf("removing %s deletes cached resources and, for a dynamic account, the stored kubeconfig; "+
 			"add --yes to confirm or --dry-run to preview", strings.Join(args, ", "))
 	}
-	if err := validateWait(f.wait); err != nil {
+	if err := validateWaitTimeout(f.waitTimeout); err != nil {
 		return err
 	}
-	declared, dynamic, err := resolveRemoval(o, c, args, f)
+	declared, dynamic, err := resolveAccountsToRemove(o, c, args, f)
 	if err != nil {
 		return err
 	}
 	for _, name := range declared {
 		if f.dryRun {
-			err = previewEviction(o, c, name)
+			err = previewDeclaredAccountRemoval(o, c, name)
 		} else {
-			err = evictAccount(o, c, name)
+			err = removeDeclaredAccount(o, c, name)
 		}
 		if err != nil {
-			return o.ExplainGroupName(c.Context(), name, err)
+			return o.ExplainErrorIfGroup(c.Context(), name, err)
 		}
 	}
 	if len(dynamic) == 0 {
 		return nil
 	}
 	response, err := cmdutil.Call(o, c, cmdutil.API.ChangeDynamicAccounts, &adminv1.ChangeDynamicAccountsRequest{
-		Change: "delete", Names: dynamic, DryRun: f.dryRun, WaitMs: waitMs(f.wait),
+		Change: "delete", Names: dynamic, DryRun: f.dryRun, WaitMs: toMilliseconds(f.waitTimeout),
 	})
 	if err != nil {
 		return err
@@ -89,12 +89,12 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	}
 	fmt.Fprintf(o.StatusWriter(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
 		output.Pluralize(len(dynamic), "dynamic account"))
-	return reportResults(o, c, response.GetResults(), f.wait, f.dryRun)
+	return printChangeResults(o, c, response.GetResults(), f.waitTimeout, f.dryRun)
 }
 
 // resolveRemoval expands patterns and separates the accounts that agents declare from dynamic accounts.
-func resolveRemoval(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) (declared, dynamic []string,
-	_ error) {
+func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) (declared,
+	dynamic []string, _ error) {
 	stored, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &adminv1.ListDynamicAccountsRequest{Names: args})
 	if err != nil {
 		return nil, nil, err
@@ -138,7 +138,7 @@ func resolveRemoval(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 }
 
 // evictAccount removes an account that is not dynamic.
-func evictAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
+func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
 	response, err := cmdutil.Call(o, c, cmdutil.API.RemoveAccount, &adminv1.RemoveAccountRequest{Name: name})
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func evictAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
 	})
 }
 
-func previewEviction(o *cmdutil.Options, c *cobra.Command, name string) error {
+func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name string) error {
 	if _, err := cmdutil.Call(o, c, cmdutil.API.GetAccount, &adminv1.GetAccountRequest{Name: name}); err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ Prefer "fairlead account remove", which works for every account.`,
 				return err
 			}
 			return forEachAccount(c.Context(), client, args, []string{"stale"},
-				func(name string) error { return evictAccount(o, c, name) })
+				func(name string) error { return removeDeclaredAccount(o, c, name) })
 		},
 	}
 	evict.Flags().BoolVar(&yes, "yes", false, "confirm the removal")

@@ -30,9 +30,9 @@ const (
 
 // watchAccounts prints the matching accounts and then their changes, until it is interrupted.
 func watchAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, accounts []*adminv1.Account) error {
-	w := &accountWatch{options: o, filter: filter, out: c.OutOrStdout(), printed: map[string]string{}}
+	w := &accountWatch{options: o, filter: filter, out: c.OutOrStdout(), lastFingerprints: map[string]string{}}
 	for {
-		if err := w.print(w.changes(accounts)); err != nil {
+		if err := w.print(w.detectChanges(accounts)); err != nil {
 			return err
 		}
 		var err error
@@ -79,22 +79,22 @@ type accountWatch struct {
 	filter  *accountFilter
 	out     io.Writer
 	// printed has the last printed fingerprint of each account that matches the filter.
-	printed map[string]string
+	lastFingerprints map[string]string
 	// widths keeps later rows aligned with the heading. It is nil until the heading is printed.
-	widths []int
+	columnWidths []int
 }
 
 // changes returns the accounts that are new, have changed, stopped matching the filter or were removed.
-func (w *accountWatch) changes(accounts []*adminv1.Account) (changed []*adminv1.Account) {
-	previous := w.printed
-	w.printed = make(map[string]string, len(previous))
+func (w *accountWatch) detectChanges(accounts []*adminv1.Account) (changed []*adminv1.Account) {
+	previous := w.lastFingerprints
+	w.lastFingerprints = make(map[string]string, len(previous))
 	for _, a := range accounts {
 		before, wasPrinted := previous[a.GetName()]
 		delete(previous, a.GetName())
 		if w.filter.matches(a) {
-			w.printed[a.GetName()] = w.fingerprint(a)
+			w.lastFingerprints[a.GetName()] = w.fingerprint(a)
 		}
-		if now, matches := w.printed[a.GetName()]; matches != wasPrinted || now != before {
+		if now, matches := w.lastFingerprints[a.GetName()]; matches != wasPrinted || now != before {
 			changed = append(changed, a)
 		}
 	}
@@ -130,10 +130,11 @@ func (w *accountWatch) print(accounts []*adminv1.Account) error {
 
 func (w *accountWatch) printRows(accounts []*adminv1.Account) error {
 	var rows [][]string
-	if w.widths == nil {
+	if w.columnWidths == nil {
 		rows = append(rows, accountColumns(w.options.IsWide()))
-		w.widths = make([]int, len(rows[0]))
-		w.widths[1], w.widths[2] = len("Disconnected"), len("Disconnected") // HEALTH and CONNECTION change most.
+		w.columnWidths = make([]int, len(rows[0]))
+		// HEALTH and CONNECTION change most.
+		w.columnWidths[1], w.columnWidths[2] = len("Disconnected"), len("Disconnected")
 	}
 	for _, a := range sortByUrgency(accounts) {
 		cells := accountCells(a, w.options.IsWide(), time.Now())
@@ -149,14 +150,14 @@ func (w *accountWatch) printRows(accounts []*adminv1.Account) error {
 	for _, cells := range rows {
 		for i, cell := range cells {
 			cells[i] = cmp.Or(output.OneLine(cell), "-")
-			w.widths[i] = max(w.widths[i], utf8.RuneCountInString(cells[i]))
+			w.columnWidths[i] = max(w.columnWidths[i], utf8.RuneCountInString(cells[i]))
 		}
 	}
 	var text strings.Builder
 	for _, cells := range rows {
 		last := len(cells) - 1
 		for i, cell := range cells[:last] {
-			fmt.Fprintf(&text, "%-*s  ", w.widths[i], cell)
+			fmt.Fprintf(&text, "%-*s  ", w.columnWidths[i], cell)
 		}
 		text.WriteString(cells[last] + "\n")
 	}

@@ -29,7 +29,7 @@ func TestAccountWatch_ReportsOnlyChanges(t *testing.T) {
 	}
 	expect := func(want ...string) {
 		t.Helper()
-		changes := w.changes(accounts)
+		changes := w.detectChanges(accounts)
 		if got := output.Names(changes, (*adminv1.Account).GetName); !slices.Equal(got, want) {
 			t.Errorf("got changes %v, want %v", got, want)
 		}

@@ -73,10 +73,10 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 }
 
 // severalLabelsPattern matches a value such as env=prod,region=eu, which the --labels flag of other commands splits.
-var severalLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
+var commaSeparatedLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
 
 // complete validates the flags and fills in the agent.
-func (f *joinFlags) complete(c *cobra.Command, o *cmdutil.Options) (err error) {
+func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (err error) {
 	if f.agent.Account == "" {
 		return cmdutil.UsageErrorf("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
 	}
@@ -96,7 +96,7 @@ func (f *joinFlags) complete(c *cobra.Command, o *cmdutil.Options) (err error) {
 		return err
 	}
 	for _, label := range f.labels {
-		if severalLabelsPattern.MatchString(label) {
+		if commaSeparatedLabelsPattern.MatchString(label) {
 			cmdutil.Warnf(c, "--label %q sets one label; repeat --label to set several", label)
 		}
 	}
@@ -104,7 +104,7 @@ func (f *joinFlags) complete(c *cobra.Command, o *cmdutil.Options) (err error) {
 }
 
 func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
-	if err := f.complete(c, o); err != nil {
+	if err := f.completeAndValidate(c, o); err != nil {
 		return err
 	}
 	client, err := o.Client()
@@ -128,7 +128,7 @@ func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
 		_, err := io.WriteString(c.OutOrStdout(), installation.Manifest)
 		return err
 	case o.IsMachineReadable():
-		document, err := joinDocument(installation)
+		document, err := installationToStruct(installation)
 		if err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func asUsageError(err error) error {
 }
 
 // joinDocument returns the result of "agent join" for JSON and YAML output.
-func joinDocument(in *join.Installation) (*structpb.Struct, error) {
+func installationToStruct(in *join.Installation) (*structpb.Struct, error) {
 	var methods []any
 	for _, script := range in.Scripts {
 		methods = append(methods, map[string]any{"name": script.Name, "note": script.Note, "script": script.Text})

@@ -58,14 +58,15 @@ func printAgents(o *cmdutil.Options, w io.Writer, r *adminv1.ListAgentsResponse,
 		fmt.Fprintln(w, text)
 		return
 	}
-	output.Row(w, o.AppendWide([]string{"AGENT", "VERSION", "STATE", "SINCE", "BRIDGE", "ACCOUNTS", "OUTDATED"},
+	output.PrintRow(w, o.AppendWide([]string{"AGENT", "VERSION", "STATE", "SINCE", "BRIDGE", "ACCOUNTS", "OUTDATED"},
 		"CAPABILITY", "INSTANCE")...)
 	for _, a := range r.GetAgents() {
 		state := "connected"
 		if a.GetRefused() {
 			state = "rejected"
 		}
-		output.Row(w, o.AppendWide([]string{a.GetAgent(), a.GetVersion(), state, output.Ago(a.GetSince(), now),
+		output.PrintRow(w, o.AppendWide([]string{a.GetAgent(), a.GetVersion(), state, output.FormatAgo(a.GetSince(),
+			now),
 			a.GetBridge(), output.TruncateList(a.GetAccounts()), a.GetOutdated()},
 			fmt.Sprint(a.GetCapability()), a.GetInstance())...)
 	}

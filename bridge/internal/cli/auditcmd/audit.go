@@ -33,9 +33,9 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-				output.Row(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
+				output.PrintRow(w, "ID", "TIME", "USER", "ROLE", "ADDRESS", "ACTION", "TARGET", "DETAIL", "OUTCOME")
 				for _, e := range response.GetEntries() {
-					output.Row(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
+					output.PrintRow(w, fmt.Sprint(e.GetId()), e.GetAt().AsTime().Format(time.RFC3339), e.GetActor(),
 						e.GetRole(), e.GetRemoteAddress(), e.GetAction(), e.GetTarget(), e.GetDetail(), e.GetOutcome())
 				}
 			})

@@ -29,9 +29,9 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.
 		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
 	}{
 		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", printCAs},
-		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", printGenerated},
-		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", printActivated},
-		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", printRetired},
+		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", printGenerateResult},
+		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", printActivateResult},
+		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", printRetireResult},
 	} {
 		run := func(c *cobra.Command, _ []string) error {
 			response, err := cmdutil.Call(o, c, cmdutil.API.ReplaceAuthority,
@@ -60,16 +60,16 @@ If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.
 }
 
 func printCAs(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	output.Row(w, "Active CA", m.GetPin())
+	output.PrintRow(w, "Active CA", m.GetPin())
 	if m.GetNextPin() != "" {
-		output.Row(w, "Next CA", m.GetNextPin())
+		output.PrintRow(w, "Next CA", m.GetNextPin())
 	}
 	if previous := m.GetFormerPins(); len(previous) > 0 {
-		output.Row(w, "Previous CA (still trusted)", strings.Join(previous, " "))
+		output.PrintRow(w, "Previous CA (still trusted)", strings.Join(previous, " "))
 	}
 }
 
-func printGenerated(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printGenerateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Configure both pins on every agent (clouddriver.tls.pin, or bridge.caPin in the Helm chart):\n  %s\n"+
 		"If Clouddriver connects to standalone bridges, add this certificate to the plugin's caFile:\n%s"+
 		"Then run: fairlead ca activate\n", pinsForAgents(m), m.GetNextCertificate())
@@ -80,12 +80,12 @@ const activateHelp = `Activate the next CA on all bridges.
 First, configure every agent with the pins of both CAs. The bridges cannot check this, and an agent
 without the new pin is locked out when it reconnects.`
 
-func printActivated(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printActivateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
 	fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
 }
 
-func printRetired(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+func printRetireResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
 }
 

@@ -41,7 +41,7 @@ func Call[Q, A any](
 const lookupTimeout = 3 * time.Second
 
 // LookUp is like Call, but gives up after lookupTimeout and never shows progress.
-func LookUp[Q, A any](
+func CallWithShortTimeout[Q, A any](
 	ctx context.Context, o *Options,
 	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
 ) (*A, error) {
@@ -67,7 +67,7 @@ func (o *Options) Client() (API, error) {
 	if err != nil {
 		return nil, err
 	}
-	intercept, transport := &interceptor{options: o}, r.Transport
+	intercept, transport := &clientInterceptor{options: o}, r.Transport
 	if o.TokenFile == "" {
 		transport = r.Pod.AdminTransport()
 	} else if intercept.token, err = o.ReadTokenFile(); err != nil {
@@ -78,29 +78,29 @@ func (o *Options) Client() (API, error) {
 }
 
 // interceptor authenticates requests, shows progress, and explains failures.
-type interceptor struct {
+type clientInterceptor struct {
 	// token is empty if the transport adds the pod's admin token.
 	token   string
 	options *Options
 }
 
-func (c *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		o, procedure := c.options, r.Spec().Procedure
 		c.authenticate(r.Header())
 		if !isReadOnly(procedure) {
-			if err := o.AnnounceBridge(ctx); err != nil {
+			if err := o.PrintSelectedBridgeOnce(ctx); err != nil {
 				return nil, err
 			}
 		}
-		done := o.StartProgress(os.Stderr, cmp.Or(o.ProgressMessage, "waiting for "+o.BridgeName()))
+		done := o.StartProgress(os.Stderr, cmp.Or(o.ProgressMessage, "waiting for "+o.DescribeBridge()))
 		defer done()
 		for deadline := time.Now().Add(WatchRetryTimeout); ; {
 			response, err := next(ctx, r)
 			switch {
 			case connect.CodeOf(err) == connect.CodeUnimplemented && isRolloutProcedure(procedure):
 				return nil, NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command; upgrade the "+
-					"bridge to the version of this CLI, or check that --bridge is its admin address", o.BridgeName()))
+					"bridge to the version of this CLI, or check that --bridge is its admin address", o.DescribeBridge()))
 			case !isReadOnly(procedure):
 				return response, o.ExplainWriteError(err)
 			case !o.RetryReads || !isBridgeRestarting(err) || time.Now().After(deadline):
@@ -113,7 +113,7 @@ func (c *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-func (c *interceptor) authenticate(header http.Header) {
+func (c *clientInterceptor) authenticate(header http.Header) {
 	if c.token != "" {
 		header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -134,7 +134,7 @@ func isRolloutProcedure(procedure string) bool {
 		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
 }
 
-func (c *interceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+func (c *clientInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
 		conn := next(ctx, spec)
 		c.authenticate(conn.RequestHeader())
@@ -142,6 +142,6 @@ func (c *interceptor) WrapStreamingClient(next connect.StreamingClientFunc) conn
 	}
 }
 
-func (c *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+func (c *clientInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return next
 }

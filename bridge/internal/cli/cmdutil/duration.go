@@ -11,12 +11,12 @@ import (
 )
 
 // AcceptDays makes the duration flags of a command accept days, as in 7d or 1d12h.
-func AcceptDays(c *cobra.Command) {
+func AllowDaysInDurationFlags(c *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
 		if f.Value.Type() != "duration" {
 			return
 		}
-		f.Value = daysValue{f.Value}
+		f.Value = durationWithDays{f.Value}
 		if d, err := time.ParseDuration(f.DefValue); err == nil {
 			f.DefValue = humantime.Format(d) // pflag omits a default of "0" from the help.
 		}
@@ -26,9 +26,9 @@ func AcceptDays(c *cobra.Command) {
 }
 
 // daysValue is a duration flag that also accepts days.
-type daysValue struct{ pflag.Value }
+type durationWithDays struct{ pflag.Value }
 
-func (v daysValue) Set(text string) error {
+func (v durationWithDays) Set(text string) error {
 	d, err := humantime.Parse(text)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (v daysValue) Set(text string) error {
 }
 
 // ExpandDays converts the days in a string flag to hours, because the bridge parses the value without them.
-func ExpandDays(flag, text string) (string, error) {
+func ConvertDaysToHours(flag, text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}

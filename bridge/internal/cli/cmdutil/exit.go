@@ -78,7 +78,7 @@ func (o *Options) ExplainError(err error) error {
 		return NewError(ExitUnreachable, reason)
 	}
 	if unreachable := (*discovery.Error)(nil); errors.As(err, &unreachable) {
-		return explainDiscovery(unreachable)
+		return explainDiscoveryError(unreachable)
 	}
 	var rpcErr *connect.Error
 	if !errors.As(err, &rpcErr) {
@@ -86,17 +86,17 @@ func (o *Options) ExplainError(err error) error {
 	}
 	switch code := rpcErr.Code(); {
 	case code == connect.CodeUnauthenticated && o.TokenFile == "":
-		return NewError(ExitDenied, o.BridgeName()+" rejected the token in its admin.tokenFile, which may have "+
+		return NewError(ExitDenied, o.DescribeBridge()+" rejected the token in its admin.tokenFile, which may have "+
 			"changed since the bridge started; restart the pod, or pass a user token with --token-file")
 	case code == connect.CodeUnauthenticated:
 		return NewError(ExitDenied,
 			fmt.Sprintf("%s rejected the token in %s; use the bridge's admin token (admin.tokenFile) "+
-				`or a valid user token from "fairlead token create --role ROLE"`, o.BridgeName(), o.TokenFile))
+				`or a valid user token from "fairlead token create --role ROLE"`, o.DescribeBridge(), o.TokenFile))
 	case code == connect.CodePermissionDenied:
 		return NewError(ExitDenied, rpcErr.Message())
 	case code == connect.CodeUnimplemented && o.podClient() != nil:
 		return NewError(ExitUnreachable, fmt.Sprintf("%s does not support this command (%s); upgrade the bridge to "+
-			"the version of this CLI", o.BridgeName(), rpcErr.Message()))
+			"the version of this CLI", o.DescribeBridge(), rpcErr.Message()))
 	case code == connect.CodeUnimplemented || code == connect.CodeUnknown &&
 		strings.Contains(rpcErr.Message(), "content-type"):
 		return NewError(ExitUnreachable,
@@ -106,7 +106,7 @@ func (o *Options) ExplainError(err error) error {
 		return NewError(ExitUnreachable,
 			fmt.Sprintf("cannot connect to %s (%s); check that the bridge is running and that --bridge is its "+
 				"admin.address. To find the bridge in Kubernetes, pass --bridge-context or --bridge-namespace instead",
-				o.BridgeName(), rpcErr.Message()))
+				o.DescribeBridge(), rpcErr.Message()))
 	case code == connect.CodeCanceled:
 		return NewError(ExitInterrupted, "interrupted")
 	case code == connect.CodeUnavailable:

@@ -11,8 +11,8 @@ import (
 )
 
 // FindGroups returns the groups for a hint or warning. It returns none if the bridge does not respond promptly.
-func (o *Options) FindGroups(ctx context.Context) []*adminv1.Group {
-	response, err := LookUp(ctx, o, API.ListGroups, &adminv1.ListGroupsRequest{})
+func (o *Options) TryListGroups(ctx context.Context) []*adminv1.Group {
+	response, err := CallWithShortTimeout(ctx, o, API.ListGroups, &adminv1.ListGroupsRequest{})
 	if err != nil {
 		return nil
 	}
@@ -20,8 +20,8 @@ func (o *Options) FindGroups(ctx context.Context) []*adminv1.Group {
 }
 
 // FindGroup returns the group with a name, or nil.
-func (o *Options) FindGroup(ctx context.Context, name string) *adminv1.Group {
-	for _, group := range o.FindGroups(ctx) {
+func (o *Options) TryGetGroup(ctx context.Context, name string) *adminv1.Group {
+	for _, group := range o.TryListGroups(ctx) {
 		if group.GetName() == name {
 			return group
 		}
@@ -30,11 +30,11 @@ func (o *Options) FindGroup(ctx context.Context, name string) *adminv1.Group {
 }
 
 // ExplainGroupName replaces the error for an unknown account if the name belongs to a group.
-func (o *Options) ExplainGroupName(ctx context.Context, name string, err error) error {
+func (o *Options) ExplainErrorIfGroup(ctx context.Context, name string, err error) error {
 	if notFound := (*ExitError)(nil); !errors.As(err, &notFound) || notFound.Code != ExitNotFound {
 		return err
 	}
-	group := o.FindGroup(ctx, name)
+	group := o.TryGetGroup(ctx, name)
 	if group == nil {
 		return err
 	}

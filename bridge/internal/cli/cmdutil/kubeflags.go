@@ -17,9 +17,9 @@ type KubeFlags struct {
 	// flag.
 	Unprefixed discovery.Selection
 	// prefixed holds --bridge-kubeconfig, --bridge-context and --bridge-namespace, which work on every command.
-	prefixed discovery.Selection
-	pod      string
-	port     uint16
+	bridgePrefixed discovery.Selection
+	pod            string
+	port           uint16
 }
 
 func (k *KubeFlags) register(flags *pflag.FlagSet) {
@@ -29,11 +29,11 @@ func (k *KubeFlags) register(flags *pflag.FlagSet) {
 		"kubeconfig context of Spinnaker's cluster (default: the current context)")
 	flags.StringVarP(&k.Unprefixed.Namespace, "namespace", "n", "",
 		"namespace of Spinnaker and the bridge (default: detected)")
-	flags.StringVar(&k.prefixed.Kubeconfig, "bridge-kubeconfig", "",
+	flags.StringVar(&k.bridgePrefixed.Kubeconfig, "bridge-kubeconfig", "",
 		"kubeconfig file for finding the bridge, on any command (env FAIRLEAD_BRIDGE_KUBECONFIG)")
-	flags.StringVar(&k.prefixed.Context, "bridge-context", "",
+	flags.StringVar(&k.bridgePrefixed.Context, "bridge-context", "",
 		"kubeconfig context of the bridge, on any command (env FAIRLEAD_BRIDGE_CONTEXT)")
-	flags.StringVar(&k.prefixed.Namespace, "bridge-namespace", "",
+	flags.StringVar(&k.bridgePrefixed.Namespace, "bridge-namespace", "",
 		"namespace of the bridge, on any command (env FAIRLEAD_BRIDGE_NAMESPACE)")
 	flags.StringVar(&k.pod, "bridge-pod", "", "name of the bridge's pod (default: a ready pod)")
 	flags.Uint16Var(&k.port, "bridge-port", 0, "admin port in the bridge's pod (default: detected)")
@@ -44,8 +44,8 @@ func (k *KubeFlags) isSet() bool { return *k != KubeFlags{} }
 
 // ValidateShadowed rejects --context together with a command's own --kubeconfig. The pair appears to select a context
 // in that file, but the command would use the file's current context.
-func (k *KubeFlags) ValidateShadowed(c *cobra.Command) error {
-	if k.Unprefixed.Context != "" && HasOwnFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
+func (k *KubeFlags) ValidateContextFlag(c *cobra.Command) error {
+	if k.Unprefixed.Context != "" && ShadowsGlobalFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
 		return UsageErrorf("--context is ambiguous with this command's --kubeconfig, whose current context is always used; " +
 			"to select the bridge's context, use --bridge-context")
 	}
@@ -53,7 +53,7 @@ func (k *KubeFlags) ValidateShadowed(c *cobra.Command) error {
 }
 
 // HasOwnFlag reports whether a command hides a global flag with its own flag.
-func HasOwnFlag(c *cobra.Command, name string) bool {
+func ShadowsGlobalFlag(c *cobra.Command, name string) bool {
 	return c.Flag(name) != c.Root().PersistentFlags().Lookup(name)
 }
 
@@ -67,9 +67,9 @@ func (k *KubeFlags) Selection() (discovery.Selection, error) {
 		return cmp.Or(prefixed, short, os.Getenv(variable))
 	}
 	selection := discovery.Selection{
-		Kubeconfig: merge("kubeconfig", k.Unprefixed.Kubeconfig, k.prefixed.Kubeconfig, "FAIRLEAD_BRIDGE_KUBECONFIG"),
-		Context:    merge("context", k.Unprefixed.Context, k.prefixed.Context, "FAIRLEAD_BRIDGE_CONTEXT"),
-		Namespace:  merge("namespace", k.Unprefixed.Namespace, k.prefixed.Namespace, "FAIRLEAD_BRIDGE_NAMESPACE"),
+		Kubeconfig: merge("kubeconfig", k.Unprefixed.Kubeconfig, k.bridgePrefixed.Kubeconfig, "FAIRLEAD_BRIDGE_KUBECONFIG"),
+		Context:    merge("context", k.Unprefixed.Context, k.bridgePrefixed.Context, "FAIRLEAD_BRIDGE_CONTEXT"),
+		Namespace:  merge("namespace", k.Unprefixed.Namespace, k.bridgePrefixed.Namespace, "FAIRLEAD_BRIDGE_NAMESPACE"),
 	}
 	return selection, conflict
 }

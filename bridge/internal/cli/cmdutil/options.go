@@ -21,9 +21,9 @@ type Options struct {
 	Output      string
 	Kube        KubeFlags
 	// root is the root command, for the global flags, the context and standard error.
-	root *cobra.Command
+	rootCmd *cobra.Command
 	// discovered is the state of bridge discovery. Copies of the options share it.
-	discovered *discoveryState
+	discoveryState *discoveryState
 	// RetryReads retries read-only requests while the bridge is unreachable, for commands that poll for a long time.
 	RetryReads bool
 
@@ -44,7 +44,7 @@ func NewOptions() *Options {
 
 // AddGlobalFlags binds the options to the root command and registers the flags that every command inherits.
 func (o *Options) AddGlobalFlags(root *cobra.Command) {
-	o.root, o.discovered = root, &discoveryState{}
+	o.rootCmd, o.discoveryState = root, &discoveryState{}
 	flags := root.PersistentFlags()
 	flags.StringVar(&o.BridgeURL, "bridge", os.Getenv("FAIRLEAD_BRIDGE"),
 		"URL of a bridge's admin API, instead of finding the bridge's pod (env FAIRLEAD_BRIDGE)")

@@ -50,21 +50,21 @@ func (o *Options) Print(out io.Writer, m proto.Message, table func(w io.Writer))
 }
 
 // namesAnnotation marks the commands that support "-o name".
-const namesAnnotation = "fairlead/output-name"
+const nameOutputAnnotation = "fairlead/output-name"
 
 // WithNameOutput lets a command accept "-o name". The command must print its result with PrintList.
 func WithNameOutput(c *cobra.Command) *cobra.Command {
 	if c.Annotations == nil {
 		c.Annotations = map[string]string{}
 	}
-	c.Annotations[namesAnnotation] = "true"
+	c.Annotations[nameOutputAnnotation] = "true"
 	return c
 }
 
 // OutputFormats returns the values of --output that a command supports.
 func OutputFormats(c *cobra.Command) []string {
 	formats := []string{"table", "wide", "json", "yaml"}
-	if c.Annotations[namesAnnotation] != "" {
+	if c.Annotations[nameOutputAnnotation] != "" {
 		formats = append(formats, "name")
 	}
 	return formats

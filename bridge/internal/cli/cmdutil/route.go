@@ -32,9 +32,9 @@ type Route struct {
 
 // discoveryState is what one run of the CLI keeps between requests.
 type discoveryState struct {
-	createMu  sync.Mutex
-	client    atomic.Pointer[discovery.Client]
-	announced atomic.Bool
+	clientInitMu     sync.Mutex
+	client           atomic.Pointer[discovery.Client]
+	selectionPrinted atomic.Bool
 }
 
 // Route selects a route from the flags, as "fairlead help connecting" describes. It sends no request.
@@ -74,12 +74,12 @@ func (o *Options) Route() (Route, error) {
 }
 
 func (o *Options) isGlobalFlagSet(name string) bool {
-	return o.root != nil && o.root.PersistentFlags().Changed(name)
+	return o.rootCmd != nil && o.rootCmd.PersistentFlags().Changed(name)
 }
 
 func (o *Options) podRoute(config *tls.Config) (Route, error) {
-	o.discovered.createMu.Lock()
-	defer o.discovered.createMu.Unlock()
+	o.discoveryState.clientInitMu.Lock()
+	defer o.discoveryState.clientInitMu.Unlock()
 	client := o.podClient()
 	if client == nil {
 		cluster, err := o.Cluster()
@@ -96,18 +96,18 @@ func (o *Options) podRoute(config *tls.Config) (Route, error) {
 		if err != nil {
 			return Route{}, UsageErrorf("%v", err)
 		}
-		o.discovered.client.Store(client)
-		context.AfterFunc(o.root.Context(), client.Close)
+		o.discoveryState.client.Store(client)
+		context.AfterFunc(o.rootCmd.Context(), client.Close)
 	}
 	return Route{URL: client.URL(), Transport: client.Transport(), Pod: client}, nil
 }
 
 // podClient returns the client that finds the bridge's pod, or nil if no such route has been selected.
 func (o *Options) podClient() *discovery.Client {
-	if o.discovered == nil {
+	if o.discoveryState == nil {
 		return nil
 	}
-	return o.discovered.client.Load()
+	return o.discoveryState.client.Load()
 }
 
 func (o *Options) ReadTokenFile() (string, error) {
@@ -123,7 +123,7 @@ func (o *Options) ReadTokenFile() (string, error) {
 }
 
 // FindBridge connects to the bridge's pod before the first request. It does nothing for a direct route.
-func (o *Options) FindBridge(ctx context.Context) error {
+func (o *Options) ConnectToBridgePod(ctx context.Context) error {
 	r, err := o.Route()
 	if err != nil || r.Pod == nil {
 		return err
@@ -133,15 +133,15 @@ func (o *Options) FindBridge(ctx context.Context) error {
 }
 
 // AnnounceBridge prints the cluster and pod that were selected, once, before a command's first change.
-func (o *Options) AnnounceBridge(ctx context.Context) error {
-	if o.podClient() == nil || o.discovered.announced.Load() {
+func (o *Options) PrintSelectedBridgeOnce(ctx context.Context) error {
+	if o.podClient() == nil || o.discoveryState.selectionPrinted.Load() {
 		return nil
 	}
-	if err := o.FindBridge(ctx); err != nil {
+	if err := o.ConnectToBridgePod(ctx); err != nil {
 		return err
 	}
-	if !o.discovered.announced.Swap(true) {
-		fmt.Fprintln(o.root.ErrOrStderr(), output.OneLine("Using "+o.BridgeName()+"."))
+	if !o.discoveryState.selectionPrinted.Swap(true) {
+		fmt.Fprintln(o.rootCmd.ErrOrStderr(), output.OneLine("Using "+o.DescribeBridge()+"."))
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (o *Options) bridgeAddress() string {
 }
 
 // BridgeName returns "the bridge" with its URL or pod, for messages.
-func (o *Options) BridgeName() string {
+func (o *Options) DescribeBridge() string {
 	switch location, found := o.BridgeLocation(); {
 	case found:
 		return "the bridge in " + location.String()
@@ -176,7 +176,7 @@ func (o *Options) BridgeName() string {
 	return "the bridge at " + o.bridgeAddress()
 }
 
-func explainDiscovery(err *discovery.Error) error {
+func explainDiscoveryError(err *discovery.Error) error {
 	switch err.Reason {
 	case discovery.Denied:
 		return NewError(ExitDenied, err.Message)

@@ -73,7 +73,7 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 		}
 	}
 	for _, file := range files {
-		if hint := NonProfileHint(file); hint != "" {
+		if hint := WrongFileTypeHint(file); hint != "" {
 			return cmdutil.NewError(cmdutil.ExitUsage, file+hint)
 		}
 		content, err := textfile.Read(file)
@@ -99,7 +99,7 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 			fmt.Fprintln(w, line)
 		}
 		for _, f := range response.GetFindings() {
-			output.Row(w, f.GetCheck(), SettingLabel(f.GetLevel()), f.GetText())
+			output.PrintRow(w, f.GetCheck(), FindingLevelLabel(f.GetLevel()), f.GetText())
 		}
 	})
 	switch {
@@ -113,7 +113,7 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 
 // SettingLabel returns the level of a configuration finding as it is shown in tables. JSON output keeps the released
 // value.
-func SettingLabel(level string) string {
+func FindingLevelLabel(level string) string {
 	switch level {
 	case "wrong":
 		return "error"
@@ -127,7 +127,7 @@ func SettingLabel(level string) string {
 
 // NonProfileHint returns a hint if the file name suggests an agent or bridge configuration, and "" otherwise. Checked
 // as a Clouddriver profile, such a file would always pass.
-func NonProfileHint(file string) string {
+func WrongFileTypeHint(file string) string {
 	switch name := filepath.Base(file); {
 	case strings.HasPrefix(name, "armory-agent"), strings.HasPrefix(name, "fairlead-agent"),
 		strings.HasPrefix(name, "kubesvc"):

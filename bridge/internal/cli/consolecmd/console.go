@@ -47,7 +47,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 	if err != nil {
 		return err
 	}
-	if err := o.AnnounceBridge(c.Context()); err != nil {
+	if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
 		return err
 	}
 	// loginPending ends when the login link was used, and at the latest when the command returns.
@@ -93,7 +93,7 @@ func explainConsoleError(ctx context.Context, o *cmdutil.Options, err error) err
 		return ctx.Err()
 	case errors.Is(err, consoleproxy.ErrTokenRejected):
 		return cmdutil.NewError(cmdutil.ExitDenied, fmt.Sprintf("cannot log in to the console of %s: %v",
-			o.BridgeName(), err))
+			o.DescribeBridge(), err))
 	case errors.As(err, &network) && network.Op == "listen":
 		return err
 	case errors.As(err, &network):

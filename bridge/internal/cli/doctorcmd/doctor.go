@@ -23,7 +23,7 @@ type doctorFlags struct {
 	configFile    string
 	profiles      []string
 	agentsAddress string
-	all           bool
+	showAll       bool
 }
 
 // NewCommand returns the "doctor" command.
@@ -57,7 +57,7 @@ scratch table. This test runs at most once a minute.`,
 		"Clouddriver profiles to check, in the order that Clouddriver loads them")
 	c.Flags().StringVar(&flags.agentsAddress, "agents-address", "",
 		"also test the agent endpoint at HOST:PORT from this machine")
-	c.Flags().BoolVar(&flags.all, "all", false, "also show passed and skipped checks")
+	c.Flags().BoolVar(&flags.showAll, "all", false, "also show passed and skipped checks")
 	return c
 }
 
@@ -79,7 +79,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 		if f.Level == doctor.Fault {
 			errorCount++
 		}
-		if flags.all || f.Level == doctor.Fault || f.Level == doctor.Warning {
+		if flags.showAll || f.Level == doctor.Fault || f.Level == doctor.Warning {
 			response.Findings = append(response.Findings, &adminv1.Finding{
 				Check: f.Check,
 				Level: string(f.Level),
@@ -178,7 +178,7 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 		return nil, err
 	}
 	// Connect first, so that discovery time does not add to the uncertainty of the clock check.
-	if err := o.FindBridge(ctx); err != nil {
+	if err := o.ConnectToBridgePod(ctx); err != nil {
 		return nil, err
 	}
 	start := time.Now()
@@ -194,7 +194,7 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 		Profiles: profiles,
 		Now:      time.Now(),
 		Clocks: []doctor.Clock{{
-			Description: o.BridgeName(),
+			Description: o.DescribeBridge(),
 			Offset:      offset,
 			Uncertainty: elapsed,
 		}},

@@ -51,8 +51,8 @@ pattern again, the new end time and reason replace the old ones.`,
 			if _, err := cmdutil.Call(o, c, cmdutil.API.FreezeAccounts, request); err != nil {
 				return err
 			}
-			freezes, err := listFreezes(o, c)
-			warnUnmatched(o, c, freezes, args)
+			freezes, err := fetchAndPrintFreezes(o, c)
+			warnUnmatchedPatterns(o, c, freezes, args)
 			return err
 		},
 	}
@@ -70,7 +70,7 @@ pattern again, the new end time and reason replace the old ones.`,
   fairlead freeze list -o name`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			_, err := listFreezes(o, c)
+			_, err := fetchAndPrintFreezes(o, c)
 			return err
 		},
 	}))
@@ -78,8 +78,8 @@ pattern again, the new end time and reason replace the old ones.`,
 }
 
 // warnUnmatched warns about each new freeze that matches no account or group, which is usually a typo.
-func warnUnmatched(o *cmdutil.Options, c *cobra.Command, freezes []*adminv1.Freeze, patterns []string) {
-	groups := sync.OnceValue(func() []*adminv1.Group { return o.FindGroups(c.Context()) })
+func warnUnmatchedPatterns(o *cmdutil.Options, c *cobra.Command, freezes []*adminv1.Freeze, patterns []string) {
+	groups := sync.OnceValue(func() []*adminv1.Group { return o.TryListGroups(c.Context()) })
 	for _, f := range freezes {
 		if f.GetAccounts() > 0 || !slices.Contains(patterns, f.GetPattern()) {
 			continue
@@ -127,7 +127,7 @@ unfreezing prod-eu does not lift a freeze on 'prod-*'.`,
 }
 
 // listFreezes prints and returns the active freezes.
-func listFreezes(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Freeze, error) {
+func fetchAndPrintFreezes(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Freeze, error) {
 	response, err := cmdutil.Call(o, c, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
 	if err != nil {
 		return nil, err
@@ -142,10 +142,10 @@ func printFreezes(w io.Writer, list []*adminv1.Freeze, now time.Time) {
 		fmt.Fprintln(w, "No active freezes.")
 		return
 	}
-	output.Row(w, "PATTERN", "ACCOUNTS", "END TIME", "EXPIRES", "USER", "REASON")
+	output.PrintRow(w, "PATTERN", "ACCOUNTS", "END TIME", "EXPIRES", "USER", "REASON")
 	for _, f := range list {
-		output.Row(w, f.GetPattern(), fmt.Sprint(f.GetAccounts()), f.GetUntil().AsTime().Local().
-			Format(output.TimeLayout), output.Until(f.GetUntil(), now), f.GetActor(), f.GetReason())
+		output.PrintRow(w, f.GetPattern(), fmt.Sprint(f.GetAccounts()), f.GetUntil().AsTime().Local().
+			Format(output.TimeLayout), output.FormatUntil(f.GetUntil(), now), f.GetActor(), f.GetReason())
 	}
 }
 

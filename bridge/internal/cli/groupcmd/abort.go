@@ -48,7 +48,7 @@ func abortRollouts(o *cmdutil.Options, c *cobra.Command, group, id string) error
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 		switch {
 		case len(response.GetIds()) > 0:
-			printAborted(w, group, response.GetIds(), rollouts)
+			printAbortedRollouts(w, group, response.GetIds(), rollouts)
 		case id != "" && len(rollouts) > 0:
 			fmt.Fprintf(w, "Rollout %s is not running (state: %s); nothing was stopped.\n", id, rollouts[0].GetState())
 		default:
@@ -57,11 +57,11 @@ func abortRollouts(o *cmdutil.Options, c *cobra.Command, group, id string) error
 	})
 }
 
-func printAborted(w io.Writer, group string, ids []string, rollouts []*adminv1.Rollout) {
+func printAbortedRollouts(w io.Writer, group string, ids []string, rollouts []*adminv1.Rollout) {
 	for _, id := range ids {
 		line := "Stopping rollout " + id
 		if i := slices.IndexFunc(rollouts, func(r *adminv1.Rollout) bool { return r.GetId() == id }); i >= 0 {
-			changed, total := countChanged(rollouts[i])
+			changed, total := countChangedMembers(rollouts[i])
 			line += fmt.Sprintf(" (%s): %d of %s changed", DescribeChange(rollouts[i]), changed, output.Pluralize(total, "cluster"))
 		}
 		fmt.Fprintln(w, output.OneLine(line)+".")

@@ -93,10 +93,10 @@ To change a group that is defined in the bridge configuration, edit that configu
 		RunE: func(c *cobra.Command, args []string) error {
 			d.Name = args[0]
 			var err error
-			if d.Settle, err = cmdutil.ExpandDays("readiness-timeout", d.Settle); err != nil {
+			if d.Settle, err = cmdutil.ConvertDaysToHours("readiness-timeout", d.Settle); err != nil {
 				return err
 			}
-			if d.AwaitAbsent, err = cmdutil.ExpandDays("wait-for-disconnected", d.AwaitAbsent); err != nil {
+			if d.AwaitAbsent, err = cmdutil.ConvertDaysToHours("wait-for-disconnected", d.AwaitAbsent); err != nil {
 				return err
 			}
 			if maxFailures > 0 {
@@ -163,7 +163,7 @@ func printGroups(w io.Writer, list []*adminv1.Group) {
 		fmt.Fprintln(w, `No groups found. Run "fairlead group set" to create one (see docs/groups.md).`)
 		return
 	}
-	output.Row(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")
+	output.PrintRow(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")
 	for _, g := range list {
 		accounts, waves := 0, make([]string, len(g.GetWaves()))
 		for i, wave := range g.GetWaves() {
@@ -173,7 +173,7 @@ func printGroups(w io.Writer, list []*adminv1.Group) {
 				waves[i] = wave.GetAccounts()[0]
 			}
 		}
-		output.Row(w, g.GetName(), fmt.Sprint(accounts), strings.Join(waves, ", then "),
+		output.PrintRow(w, g.GetName(), fmt.Sprint(accounts), strings.Join(waves, ", then "),
 			cmp.Or(g.GetActor(), "configuration"), g.GetProblem())
 	}
 }

@@ -41,7 +41,7 @@ func TestPrintSync_ShowsDriftAndResults(t *testing.T) {
 	} {
 		var out strings.Builder
 		request := &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}
-		printSync(&out, response, request)
+		printSyncResult(&out, response, request)
 		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "1 cluster ") {
 			t.Errorf("got %v, want an error about 1 cluster", err)
 		}

@@ -53,10 +53,10 @@ func explainNotFound(err error, group, id string) error {
 		return cmdutil.NewError(cmdutil.ExitNotFound,
 			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, exitErr.Message, shell.Word(group)))
 	}
-	return groupNotFound(group)
+	return groupNotFoundError(group)
 }
 
-func groupNotFound(name string) error {
+func groupNotFoundError(name string) error {
 	return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name))
 }
 
@@ -67,7 +67,7 @@ func DescribeChange(r *adminv1.Rollout) string {
 }
 
 // currentRollouts returns the running rollouts of a list, or else its first one.
-func currentRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
+func runningOrLatestRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
 	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !isRunning(r) })
 	if len(running) > 0 {
 		return running
@@ -75,7 +75,7 @@ func currentRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
 	return list[:min(len(list), 1)]
 }
 
-func countChanged(r *adminv1.Rollout) (changed, total int) {
+func countChangedMembers(r *adminv1.Rollout) (changed, total int) {
 	for _, wave := range r.GetWaves() {
 		for _, m := range wave.GetMembers() {
 			if total++; m.GetChanged() {
@@ -87,21 +87,21 @@ func countChanged(r *adminv1.Rollout) (changed, total int) {
 }
 
 // memberSet is the members of a wave that have the same state and reason.
-type memberSet struct {
+type membersWithStatus struct {
 	state, reason string
 	changed       bool
 	names         []string
 }
 
 // groupByStatus groups members by state and reason, in the order of their first appearance.
-func groupByStatus(members []*adminv1.Rollout_Member) (sets []memberSet) {
+func groupMembersByStatus(members []*adminv1.Rollout_Member) (sets []membersWithStatus) {
 	for _, m := range members {
-		i := slices.IndexFunc(sets, func(s memberSet) bool {
+		i := slices.IndexFunc(sets, func(s membersWithStatus) bool {
 			return s.state == m.GetState() && s.reason == m.GetReason() && s.changed == m.GetChanged()
 		})
 		if i < 0 {
 			i = len(sets)
-			sets = append(sets, memberSet{state: m.GetState(), reason: m.GetReason(), changed: m.GetChanged()})
+			sets = append(sets, membersWithStatus{state: m.GetState(), reason: m.GetReason(), changed: m.GetChanged()})
 		}
 		sets[i].names = append(sets[i].names, m.GetAccount())
 	}
@@ -109,12 +109,12 @@ func groupByStatus(members []*adminv1.Rollout_Member) (sets []memberSet) {
 }
 
 // needsAttention reports whether the members failed, were skipped or keep the rollout waiting.
-func (s memberSet) needsAttention() bool {
+func (s membersWithStatus) needsAttention() bool {
 	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending}, rollout.Phase(s.state))
 }
 
 // label names the members, or only counts them if they are many and need no attention.
-func (s memberSet) label() string {
+func (s membersWithStatus) label() string {
 	if len(s.names) > maxListedMembers && !s.needsAttention() {
 		return output.Pluralize(len(s.names), "cluster")
 	}
@@ -122,27 +122,27 @@ func (s memberSet) label() string {
 }
 
 func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.Time) {
-	changed, total := countChanged(r)
-	output.Row(w, "ROLLOUT", r.GetId())
-	output.Row(w, "CHANGE", DescribeChange(r))
-	output.Row(w, "STATE", r.GetState())
+	changed, total := countChangedMembers(r)
+	output.PrintRow(w, "ROLLOUT", r.GetId())
+	output.PrintRow(w, "CHANGE", DescribeChange(r))
+	output.PrintRow(w, "STATE", r.GetState())
 	for _, field := range [][2]string{
 		{"REASON", r.GetReason()}, {"USER", r.GetUser()}, {"EXECUTION", r.GetExecution()},
 	} {
 		if field[1] != "" {
-			output.Row(w, field[0], field[1])
+			output.PrintRow(w, field[0], field[1])
 		}
 	}
-	output.Row(w, "STARTED", output.Ago(r.GetStarted(), now))
+	output.PrintRow(w, "STARTED", output.FormatAgo(r.GetStarted(), now))
 	if !isRunning(r) {
-		output.Row(w, "DURATION", humantime.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
+		output.PrintRow(w, "DURATION", humantime.Short(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
 	}
-	output.Row(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
+	output.PrintRow(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
 	if total == 0 {
 		return
 	}
 	fmt.Fprintln(w)
-	output.Row(w, "WAVE", "MEMBERS", "STATE", "CHANGED", "REASON")
+	output.PrintRow(w, "WAVE", "MEMBERS", "STATE", "CHANGED", "REASON")
 	truncated := false
 	for i, wave := range r.GetWaves() {
 		truncated = printWave(o, w, fmt.Sprint(i+1), wave.GetMembers()) || truncated
@@ -157,12 +157,12 @@ func printWave(o *cmdutil.Options, w io.Writer, wave string, members []*adminv1.
 	yesNo := map[bool]string{true: "yes", false: "no"}
 	if o.IsWide() {
 		for _, m := range members {
-			output.Row(w, wave, m.GetAccount(), m.GetState(), yesNo[m.GetChanged()], m.GetReason())
+			output.PrintRow(w, wave, m.GetAccount(), m.GetState(), yesNo[m.GetChanged()], m.GetReason())
 		}
 		return false
 	}
-	for _, s := range groupByStatus(members) {
-		output.Row(w, wave, s.label(), s.state, yesNo[s.changed], s.reason)
+	for _, s := range groupMembersByStatus(members) {
+		output.PrintRow(w, wave, s.label(), s.state, yesNo[s.changed], s.reason)
 		truncated = truncated || s.needsAttention() && len(s.names) > maxListedMembers
 	}
 	return truncated

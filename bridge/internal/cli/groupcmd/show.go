@@ -18,7 +18,7 @@ import (
 )
 
 // maxHistory is how many of the newest rollouts "group show" lists, in addition to older ones that still run.
-const maxHistory = 10
+const maxRecentRollouts = 10
 
 func groupShowCommand(o *cmdutil.Options) *cobra.Command {
 	var id string
@@ -51,16 +51,16 @@ func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
 	}
 	i := slices.IndexFunc(groups.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == name })
 	if i < 0 {
-		return groupNotFound(name)
+		return groupNotFoundError(name)
 	}
 	group := groups.GetGroups()[i]
 	var history []*adminv1.Rollout
 	for n, r := range rollouts {
-		if n < maxHistory || isRunning(r) {
+		if n < maxRecentRollouts || isRunning(r) {
 			history = append(history, r)
 		}
 	}
-	document, err := groupDocument(group, history)
+	document, err := groupToStruct(group, history)
 	if err != nil {
 		return err
 	}
@@ -71,19 +71,19 @@ func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
 			fmt.Fprintln(w, "\nNo recent rollouts.")
 			return
 		}
-		for _, r := range currentRollouts(history) {
+		for _, r := range runningOrLatestRollouts(history) {
 			fmt.Fprintln(w)
 			printRollout(o, w, r, now)
 		}
 		if id == "" {
 			fmt.Fprintln(w, "\nRecent rollouts:")
-			printHistory(w, history, now)
+			printRolloutHistory(w, history, now)
 		}
 	})
 }
 
 // groupDocument returns {"group": …, "rollouts": […]} for JSON and YAML output.
-func groupDocument(group *adminv1.Group, rollouts []*adminv1.Rollout) (*structpb.Struct, error) {
+func groupToStruct(group *adminv1.Group, rollouts []*adminv1.Rollout) (*structpb.Struct, error) {
 	document, err := toStruct(&adminv1.ListRolloutsResponse{Rollouts: rollouts})
 	if err != nil {
 		return nil, err
@@ -111,26 +111,26 @@ func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, breakerReason
 		members = append(members, wave.GetAccounts()...)
 		sizes = append(sizes, fmt.Sprint(len(wave.GetAccounts())))
 	}
-	output.Row(w, "GROUP", g.GetName())
+	output.PrintRow(w, "GROUP", g.GetName())
 	if o.IsWide() {
-		output.Row(w, "MEMBERS", strings.Join(members, ", "))
+		output.PrintRow(w, "MEMBERS", strings.Join(members, ", "))
 	} else {
-		output.Row(w, "MEMBERS", output.TruncateList(members))
+		output.PrintRow(w, "MEMBERS", output.TruncateList(members))
 	}
-	output.Row(w, "WAVE SIZES", strings.Join(sizes, ", "))
+	output.PrintRow(w, "WAVE SIZES", strings.Join(sizes, ", "))
 	if g.GetProblem() != "" {
-		output.Row(w, "PROBLEM", g.GetProblem())
+		output.PrintRow(w, "PROBLEM", g.GetProblem())
 	}
 	if breakerReason != "" {
-		output.Row(w, "PROBLEM", breakerReason)
+		output.PrintRow(w, "PROBLEM", breakerReason)
 	}
 }
 
-func printHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
-	output.Row(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
+func printRolloutHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
+	output.PrintRow(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
 	for _, r := range rollouts {
-		changed, total := countChanged(r)
-		output.Row(w, r.GetId(), strings.TrimSuffix(output.Ago(r.GetStarted(), now), " ago"), r.GetState(),
+		changed, total := countChangedMembers(r)
+		output.PrintRow(w, r.GetId(), strings.TrimSuffix(output.FormatAgo(r.GetStarted(), now), " ago"), r.GetState(),
 			fmt.Sprintf("%d/%d", changed, total), r.GetUser(), DescribeChange(r))
 	}
 }

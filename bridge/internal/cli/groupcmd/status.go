@@ -37,7 +37,7 @@ exit code is 1.`,
   fairlead group status eu-shops --watch --rollout ID -o json`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return groupStatus(o, c, args[0], id, watch)
+			return showGroupStatus(o, c, args[0], id, watch)
 		},
 	}
 	status.Flags().BoolVarP(&watch, "watch", "w", false, "print progress until the rollout ends")
@@ -45,12 +45,12 @@ exit code is 1.`,
 	return status
 }
 
-func groupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, watch bool) error {
+func showGroupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, watch bool) error {
 	rollouts, err := listRollouts(c.Context(), o, group, id)
 	if err != nil {
 		return err
 	}
-	if rollouts = currentRollouts(rollouts); len(rollouts) == 0 {
+	if rollouts = runningOrLatestRollouts(rollouts); len(rollouts) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("group %q has no recent rollouts", group))
 	}
 	if watch && slices.ContainsFunc(rollouts, isRunning) {
@@ -154,18 +154,18 @@ func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*admin
 
 // progressLines describes a rollout in lines that change only when the rollout does.
 func progressLines(r *adminv1.Rollout) (lines []string) {
-	describe := func(prefix string, s memberSet) {
+	describe := func(prefix string, s membersWithStatus) {
 		line := fmt.Sprintf("%s%s %s: %s", prefix, s.label(), s.state, s.reason)
 		lines = append(lines, strings.TrimSuffix(line, ": "))
 	}
-	for _, s := range groupByStatus(r.GetWithoutWave()) {
+	for _, s := range groupMembersByStatus(r.GetWithoutWave()) {
 		if s.needsAttention() {
 			describe("preflight: ", s)
 		}
 	}
 	for i, wave := range r.GetWaves() {
 		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
-		for _, s := range groupByStatus(wave.GetMembers()) {
+		for _, s := range groupMembersByStatus(wave.GetMembers()) {
 			switch {
 			case s.state == string(rollout.Pending):
 				continue

@@ -42,7 +42,7 @@ again.`,
 			if err != nil {
 				return err
 			}
-			err = o.Print(c.OutOrStdout(), response, func(w io.Writer) { printSync(w, response, request) })
+			err = o.Print(c.OutOrStdout(), response, func(w io.Writer) { printSyncResult(w, response, request) })
 			return errors.Join(err, syncError(response, request))
 		},
 	}
@@ -76,7 +76,7 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 }
 
 // printSync prints the resources that were out of sync and the result for each.
-func printSync(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
+func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
 	inSync, hasRows := 0, false
 	for _, a := range r.GetAccounts() {
 		if len(a.GetLacked()) == 0 {
@@ -84,7 +84,7 @@ func printSync(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncG
 		}
 		for _, l := range a.GetLacked() {
 			if !hasRows {
-				output.Row(w, "ACCOUNT", "RESOURCE", "DRIFT", "RESULT")
+				output.PrintRow(w, "ACCOUNT", "RESOURCE", "DRIFT", "RESULT")
 				hasRows = true
 			}
 			drift, result := "different", "updated"
@@ -99,7 +99,7 @@ func printSync(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncG
 			case request.GetDryRun():
 				result = "would be " + result
 			}
-			output.Row(w, a.GetName(), l.GetObject(), drift, result)
+			output.PrintRow(w, a.GetName(), l.GetObject(), drift, result)
 		}
 	}
 	if hasRows {

@@ -64,7 +64,7 @@ Methods:
 			}
 			// A mistake in the flags is reported before a mistake in the kubeconfig.
 			if err := settings.Validate(); err != nil {
-				return installError(err)
+				return withExitCode(err)
 			}
 			offlineReason := "--offline"
 			if !offline {
@@ -78,9 +78,9 @@ Methods:
 			result, err := install.Run(c.Context(), settings)
 			done()
 			if err != nil {
-				return installError(err)
+				return withExitCode(err)
 			}
-			return printInstall(o, c.OutOrStdout(), result, settings.OutputDir, offlineReason)
+			return printInstallResult(o, c.OutOrStdout(), result, settings.OutputDir, offlineReason)
 		},
 	}
 	flags := c.Flags()
@@ -132,7 +132,7 @@ Methods:
 }
 
 // installError adds the matching exit code to an error from package install.
-func installError(err error) error {
+func withExitCode(err error) error {
 	var installErr *install.Error
 	if !errors.As(err, &installErr) {
 		return err

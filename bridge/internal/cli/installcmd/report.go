@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-func printInstall(o *cmdutil.Options, out io.Writer, result *install.Result, directory, offlineReason string) error {
+func printInstallResult(o *cmdutil.Options, out io.Writer, result *install.Result, directory,
+	offlineReason string) error {
 	switch o.Output {
 	case "json":
 		encoder := json.NewEncoder(out)

@@ -58,7 +58,7 @@ This command returns the exit code of the kubectl command.`,
 			if err != nil {
 				return err
 			}
-			if err := o.AnnounceBridge(c.Context()); err != nil {
+			if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
 				if o.Kube.Unprefixed.Namespace != "" && o.ExitCode(err) != cmdutil.ExitInterrupted {
 					return fmt.Errorf("%w\nTo pass --namespace to kubectl, put it after \"--\"", err)
 				}
@@ -66,7 +66,7 @@ This command returns the exit code of the kubectl command.`,
 			}
 			// Scripts get only what kubectl would print.
 			if o.IsTerminal(c.ErrOrStderr()) {
-				if group := o.FindGroup(c.Context(), args[0]); group != nil && group.GetProblem() == "" {
+				if group := o.TryGetGroup(c.Context(), args[0]); group != nil && group.GetProblem() == "" {
 					fmt.Fprintf(c.ErrOrStderr(), "%q is a group; changes roll out to all its member clusters.\n", args[0])
 				}
 			}
@@ -76,7 +76,7 @@ This command returns the exit code of the kubectl command.`,
 				Stdin:     stdin,
 				TimeoutMs: uint64(max(timeout, 0).Milliseconds()),
 			}, c.OutOrStdout(), c.ErrOrStderr())
-			return o.ExplainGroupName(c.Context(), args[0], err)
+			return o.ExplainErrorIfGroup(c.Context(), args[0], err)
 		},
 	}
 	command.Flags().DurationVar(&timeout, "timeout", 0, "time limit for the command (default: the bridge's limit of 10 minutes)")

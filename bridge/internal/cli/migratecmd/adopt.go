@@ -42,10 +42,10 @@ const adoptExample = `  # Show which accounts can be migrated
 
 // adoptFlags are the flags of "adopt".
 type adoptFlags struct {
-	apply, rollback, yes     bool
-	accounts                 []string
-	waveSize                 string
-	waitTimeout, watchPeriod time.Duration
+	apply, rollback, yes       bool
+	accountPatterns            []string
+	waveSize                   string
+	waitTimeout, monitorPeriod time.Duration
 }
 
 // NewAdoptCommand returns the "adopt" command.
@@ -69,10 +69,10 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	flags.BoolVar(&a.apply, "apply", false, "migrate the accounts that are ready")
 	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
 	flags.BoolVar(&a.yes, "yes", false, "confirm --rollback")
-	flags.StringSliceVar(&a.accounts, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
+	flags.StringSliceVar(&a.accountPatterns, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
 	flags.StringVar(&a.waveSize, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
 	flags.DurationVar(&a.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
-	flags.DurationVar(&a.watchPeriod, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
+	flags.DurationVar(&a.monitorPeriod, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")
 	adopt.MarkFlagsMutuallyExclusive("apply", "rollback")
 	return adopt
 }
@@ -85,13 +85,13 @@ func (a *adoptFlags) validate(c *cobra.Command) error {
 			return cmdutil.UsageErrorf("--%s can be used only with --apply; use --accounts to select accounts", flag)
 		}
 	}
-	switch err := glob.ValidateAccountPatterns(a.accounts); {
+	switch err := glob.ValidateAccountPatterns(a.accountPatterns); {
 	case err != nil:
 		return cmdutil.UsageErrorf("--%v", err)
 	case a.waitTimeout < 0:
 		return cmdutil.UsageErrorf("--wait must not be negative, got %s", a.waitTimeout)
-	case a.watchPeriod < 0:
-		return cmdutil.UsageErrorf("--watch must not be negative, got %s", a.watchPeriod)
+	case a.monitorPeriod < 0:
+		return cmdutil.UsageErrorf("--watch must not be negative, got %s", a.monitorPeriod)
 	case a.rollback && !a.yes:
 		return cmdutil.UsageErrorf("--rollback requires confirmation; check that Clouddriver can access these clusters directly, then pass --yes to confirm")
 	}
@@ -103,7 +103,7 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	if err := a.validate(c); err != nil {
 		return err
 	}
-	d, err := newDriver(o, c)
+	d, err := newMigrationClient(o, c)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 		return a.runRollback(d)
 	}
 	o.ProgressMessage = "listing Clouddriver's accounts"
-	plan, err := d.plan(a.scope(0))
+	plan, err := d.plan(a.migrationScope(0))
 	o.ProgressMessage = ""
 	if err != nil {
 		return err
@@ -122,8 +122,8 @@ func (a *adoptFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	return a.showPlan(o, c, plan)
 }
 
-func (a *adoptFlags) scope(maxAccounts uint32) *adminv1.MigrationScope {
-	return &adminv1.MigrationScope{Accounts: a.accounts, Clouddriver: true, Maximum: maxAccounts}
+func (a *adoptFlags) migrationScope(maxAccounts uint32) *adminv1.MigrationScope {
+	return &adminv1.MigrationScope{Accounts: a.accountPatterns, Clouddriver: true, Maximum: maxAccounts}
 }
 
 // parseWaveSize converts --wave, a count or a percentage of total, to the number of accounts per wave.
@@ -143,7 +143,7 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlanTable(w, plan) }); err != nil {
 		return err
 	}
-	counts := countVerdicts(plan)
+	counts := countPlanStatuses(plan)
 	if !o.IsMachineReadable() {
 		out := c.OutOrStdout()
 		if len(plan.GetSteps()) == 0 {
@@ -151,7 +151,7 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 			return nil
 		}
 		counts.print(out)
-		printBlockers(out, plan.GetSteps())
+		printBlockedAccounts(out, plan.GetSteps())
 		if counts.ready > 0 {
 			fmt.Fprintln(out, "\nTo migrate the ready accounts: "+a.commandLine("--apply"))
 		}
@@ -160,7 +160,7 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 }
 
 // withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
-func withPlaceholder(fix, account string) string {
+func replaceAccountWithPlaceholder(fix, account string) string {
 	for _, prefix := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
 		fix = strings.ReplaceAll(fix, prefix+account, prefix+"NAME")
 	}
@@ -168,7 +168,7 @@ func withPlaceholder(fix, account string) string {
 }
 
 // printBlockers prints why accounts are blocked. It groups accounts by problem, because hundreds may share one.
-func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
+func printBlockedAccounts(w io.Writer, steps []*adminv1.MigrationStep) {
 	type blocker struct{ problem, fix string }
 	names := map[blocker][]string{}
 	var order []blocker
@@ -176,7 +176,8 @@ func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
 		if s.GetProblem() == "" {
 			continue
 		}
-		key := blocker{output.OneLine(s.GetProblem()), output.OneLine(withPlaceholder(s.GetFix(), s.GetAccount()))}
+		key := blocker{output.OneLine(s.GetProblem()), output.OneLine(replaceAccountWithPlaceholder(s.GetFix(),
+			s.GetAccount()))}
 		if names[key] == nil {
 			order = append(order, key)
 		}
@@ -191,8 +192,8 @@ func printBlockers(w io.Writer, steps []*adminv1.MigrationStep) {
 
 // commandLine returns a "fairlead adopt" command line with the flags, for the same accounts.
 func (a *adoptFlags) commandLine(flags string) string {
-	if slices.Equal(a.accounts, []string{"*"}) {
+	if slices.Equal(a.accountPatterns, []string{"*"}) {
 		return "fairlead adopt " + flags
 	}
-	return "fairlead adopt " + flags + " --accounts " + shell.Word(strings.Join(a.accounts, ","))
+	return "fairlead adopt " + flags + " --accounts " + shell.Word(strings.Join(a.accountPatterns, ","))
 }

@@ -18,142 +18,143 @@ import (
 // adoption is one run of "adopt --apply". It starts a wave only after this process has verified every account that the
 // bridges list as migrated. It therefore needs no saved state to resume after an interruption or to run concurrently
 // with another process.
-type adoption struct {
+type adoptRun struct {
 	*adoptFlags
-	*driver
+	*migrationClient
 
 	startedAt time.Time
 	// ready is the set of accounts that were ready to migrate at the start, and remaining is the subset that has not
 	// been migrated yet.
-	ready, remaining map[string]bool
+	readyAccounts, remainingAccounts map[string]bool
 	// verified accounts are migrated and healthy, unverified accounts are migrated but not checked yet, and deactivated
 	// accounts were deactivated by a user.
-	verified                map[string]bool
-	unverified, deactivated []string
-	waveID                  uint64
-	operationCount          int
+	verifiedAccounts                        map[string]bool
+	unverifiedAccounts, deactivatedAccounts []string
+	waveID                                  uint64
+	operationCount                          int
 }
 
-func (a *adoptFlags) runApply(d *driver, plan *adminv1.PlanMigrationResponse) error {
+func (a *adoptFlags) runApply(d *migrationClient, plan *adminv1.PlanMigrationResponse) error {
 	d.opts.RetryReads = true
-	w := &adoption{adoptFlags: a, driver: d, startedAt: time.Now(), ready: map[string]bool{},
-		verified: map[string]bool{}}
+	w := &adoptRun{adoptFlags: a, migrationClient: d, startedAt: time.Now(), readyAccounts: map[string]bool{},
+		verifiedAccounts: map[string]bool{}}
 	alreadyMigrated := 0
 	for _, s := range plan.GetSteps() {
 		switch s.GetVerdict() {
 		case "ready":
-			w.ready[s.GetAccount()] = true
+			w.readyAccounts[s.GetAccount()] = true
 		case "here":
 			alreadyMigrated++
 		}
 	}
-	w.remaining = maps.Clone(w.ready)
+	w.remainingAccounts = maps.Clone(w.readyAccounts)
 	// Counting migrated accounts keeps the size the same after a resume.
-	size, err := parseWaveSize(a.waveSize, len(w.ready)+alreadyMigrated)
+	size, err := parseWaveSize(a.waveSize, len(w.readyAccounts)+alreadyMigrated)
 	if err != nil {
 		return err
 	}
 	runErr := w.run(size)
 	w.showProgress("")
-	if err := w.report(plan, alreadyMigrated); err != nil {
+	if err := w.printSummary(plan, alreadyMigrated); err != nil {
 		return err
 	}
-	if runErr == nil && len(w.ready)+alreadyMigrated == 0 {
+	if runErr == nil && len(w.readyAccounts)+alreadyMigrated == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no accounts were migrated")
 	}
-	return d.explainResumable(runErr)
+	return d.addResumeHint(runErr)
 }
 
 // run migrates waves of the given size until no account remains. It stops at the first error.
-func (w *adoption) run(size uint32) error {
-	if err := w.resume(size); err != nil {
+func (w *adoptRun) run(size uint32) error {
+	if err := w.verifyEarlierWaves(size); err != nil {
 		return err
 	}
-	for len(w.remaining) > 0 {
+	for len(w.remainingAccounts) > 0 {
 		start := time.Now()
 		applyErr := w.migrateNextWave(size)
 		if err := w.refreshAccounts(); err != nil || applyErr != nil {
 			return cmp.Or(applyErr, err)
 		}
-		if len(w.unverified) == 0 {
+		if len(w.unverifiedAccounts) == 0 {
 			continue
 		}
-		count := len(w.unverified)
-		usable, err := w.verifyWave(w.unverified, start)
+		count := len(w.unverifiedAccounts)
+		usable, err := w.verifyWave(w.unverifiedAccounts, start)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(w.opts.StatusWriter(w.cmd), "%d of %d migrated: %s usable after %s, healthy for %s.\n", w.migratedCount(),
-			len(w.ready), output.Pluralize(count, "account"), usable.Round(100*time.Millisecond), w.watchPeriod)
+			len(w.readyAccounts), output.Pluralize(count, "account"), usable.Round(100*time.Millisecond),
+			w.monitorPeriod)
 	}
 	return nil
 }
 
 // resume verifies previously migrated accounts: all must be usable, and the last wave is monitored again.
-func (w *adoption) resume(size uint32) error {
-	if err := w.refreshAccounts(); err != nil || len(w.unverified) == 0 {
+func (w *adoptRun) verifyEarlierWaves(size uint32) error {
+	if err := w.refreshAccounts(); err != nil || len(w.unverifiedAccounts) == 0 {
 		return err
 	}
-	count := len(w.unverified)
-	if _, err := w.verifyWave(w.unverified[:min(count, int(size))], time.Now()); err != nil {
+	count := len(w.unverifiedAccounts)
+	if _, err := w.verifyWave(w.unverifiedAccounts[:min(count, int(size))], time.Now()); err != nil {
 		return err
 	}
 	fmt.Fprintf(w.opts.StatusWriter(w.cmd), "Resuming: %s already migrated and usable, last wave healthy for %s.\n",
-		output.Pluralize(count, "account"), w.watchPeriod)
+		output.Pluralize(count, "account"), w.monitorPeriod)
 	return nil
 }
 
 // refreshAccounts lists the accounts that any process has migrated but this one has not verified, newest first.
-func (w *adoption) refreshAccounts() error {
-	accounts, err := w.listAdopted(w.driver)
+func (w *adoptRun) refreshAccounts() error {
+	accounts, err := w.listAdoptedAccounts(w.migrationClient)
 	if err != nil {
 		return err
 	}
-	w.unverified, w.deactivated = nil, nil
+	w.unverifiedAccounts, w.deactivatedAccounts = nil, nil
 	for _, a := range accounts {
 		switch state := dynamic.State(a.GetState()); {
-		case state == "" || w.verified[a.GetAccount()]:
+		case state == "" || w.verifiedAccounts[a.GetAccount()]:
 		case state == dynamic.Deleting || state == dynamic.DeleteFailed:
-			w.unverified = nil
+			w.unverifiedAccounts = nil
 			return fmt.Errorf("account %s is being rolled back or removed; wait for that to finish, then run the same command again",
 				output.OneLine(a.GetAccount()))
 		case state == dynamic.Inactive || state.IsLeaving():
-			w.deactivated = append(w.deactivated, a.GetAccount())
+			w.deactivatedAccounts = append(w.deactivatedAccounts, a.GetAccount())
 		default:
-			w.unverified = append(w.unverified, a.GetAccount())
+			w.unverifiedAccounts = append(w.unverifiedAccounts, a.GetAccount())
 		}
 	}
 	return nil
 }
 
 // migrateNextWave assigns the next accounts to agents.
-func (w *adoption) migrateNextWave(size uint32) error {
-	response, err := w.applyWave(w.scope(size))
+func (w *adoptRun) migrateNextWave(size uint32) error {
+	response, err := w.applyWave(w.migrationScope(size))
 	if err != nil {
 		return err
 	}
 	w.waveID = response.GetWave()
-	before := len(w.remaining)
+	before := len(w.remainingAccounts)
 	for _, r := range response.GetResults() {
-		if w.remaining[r.GetAccount()] && !r.GetDone() {
+		if w.remainingAccounts[r.GetAccount()] && !r.GetDone() {
 			return fmt.Errorf("account %s: %s; run the same command again to resume", output.OneLine(r.GetAccount()),
 				output.OneLine(r.GetReason()))
 		}
-		delete(w.remaining, r.GetAccount())
+		delete(w.remainingAccounts, r.GetAccount())
 	}
 	switch {
 	case response.GetLeft() == 0:
-		w.remaining = nil // Accounts missing from the results no longer exist in Clouddriver.
-	case len(w.remaining) == before:
+		w.remainingAccounts = nil // Accounts missing from the results no longer exist in Clouddriver.
+	case len(w.remainingAccounts) == before:
 		return errors.New("no account could be migrated; run \"fairlead adopt\" to see why")
 	}
 	return nil
 }
 
 // migratedCount returns how many of the ready accounts have been migrated and verified.
-func (w *adoption) migratedCount() (n int) {
-	for name := range w.ready {
-		if w.verified[name] {
+func (w *adoptRun) migratedCount() (n int) {
+	for name := range w.readyAccounts {
+		if w.verifiedAccounts[name] {
 			n++
 		}
 	}
@@ -161,23 +162,23 @@ func (w *adoption) migratedCount() (n int) {
 }
 
 // report prints a summary of the run, whether or not it succeeded.
-func (w *adoption) report(plan *adminv1.PlanMigrationResponse, alreadyMigrated int) error {
+func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigrated int) error {
 	out := w.cmd.OutOrStdout()
 	if w.opts.IsMachineReadable() {
-		return w.opts.Print(out, w.results(plan), func(io.Writer) {})
+		return w.opts.Print(out, w.buildResults(plan), func(io.Writer) {})
 	}
 	fmt.Fprintf(out, "%d of %d accounts migrated in %s (%d already migrated, %d blocked). Operations observed: %d.\n",
-		w.migratedCount(), len(w.ready), time.Since(w.startedAt).Round(time.Second), alreadyMigrated,
-		len(plan.GetSteps())-len(w.ready)-alreadyMigrated, w.operationCount)
+		w.migratedCount(), len(w.readyAccounts), time.Since(w.startedAt).Round(time.Second), alreadyMigrated,
+		len(plan.GetSteps())-len(w.readyAccounts)-alreadyMigrated, w.operationCount)
 	printAccounts := func(names []string, status string) {
 		if len(names) > 0 {
 			fmt.Fprintf(out, "%s %s: %s.\n", output.Pluralize(len(names), "account"), status,
 				output.OneLine(output.TruncateList(slices.Sorted(slices.Values(names)))))
 		}
 	}
-	printAccounts(w.unverified, "migrated but not yet verified")
-	printAccounts(w.deactivated, "deactivated and served by Clouddriver")
-	printBlockers(out, plan.GetSteps())
+	printAccounts(w.unverifiedAccounts, "migrated but not yet verified")
+	printAccounts(w.deactivatedAccounts, "deactivated and served by Clouddriver")
+	printBlockedAccounts(out, plan.GetSteps())
 	if w.waveID != 0 {
 		fmt.Fprintf(out, "\nTo list the accounts: fairlead migrate armory --list --wave %d\nTo roll back: %s\n", w.waveID,
 			w.commandLine("--rollback --yes"))
@@ -186,16 +187,16 @@ func (w *adoption) report(plan *adminv1.PlanMigrationResponse, alreadyMigrated i
 }
 
 // results returns the machine-readable report. An account is done if agents serve it and it passed verification.
-func (w *adoption) results(plan *adminv1.PlanMigrationResponse) *adminv1.ApplyMigrationResponse {
-	response := &adminv1.ApplyMigrationResponse{Wave: w.waveID, Left: uint32(len(w.remaining))}
+func (w *adoptRun) buildResults(plan *adminv1.PlanMigrationResponse) *adminv1.ApplyMigrationResponse {
+	response := &adminv1.ApplyMigrationResponse{Wave: w.waveID, Left: uint32(len(w.remainingAccounts))}
 	for _, s := range plan.GetSteps() {
 		r := &adminv1.MigrationResult{Account: s.GetAccount()}
 		switch name := s.GetAccount(); {
-		case slices.Contains(w.unverified, name):
+		case slices.Contains(w.unverifiedAccounts, name):
 			r.Reason = "migrated but not yet verified"
-		case slices.Contains(w.deactivated, name):
+		case slices.Contains(w.deactivatedAccounts, name):
 			r.Reason = "the account is deactivated"
-		case w.verified[name] || s.GetVerdict() == "here":
+		case w.verifiedAccounts[name] || s.GetVerdict() == "here":
 			r.Done = true
 		case s.GetProblem() != "":
 			r.Reason = s.GetProblem() + ". Fix: " + s.GetFix()

@@ -13,8 +13,8 @@ import (
 
 // runRollback rolls back the adopted accounts. It sends batches of the size that a bridge processes concurrently, so
 // that it can report progress and no call exceeds a proxy's timeout.
-func (a *adoptFlags) runRollback(d *driver) error {
-	accounts, err := a.listAdopted(d)
+func (a *adoptFlags) runRollback(d *migrationClient) error {
+	accounts, err := a.listAdoptedAccounts(d)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (a *adoptFlags) runRollback(d *driver) error {
 		d.opts.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", rolledBack, len(names), len(batch))
 		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch})
 		if err != nil {
-			return d.explainResumable(err)
+			return d.addResumeHint(err)
 		}
 		for _, r := range response.GetResults() {
 			if r.GetDone() {
@@ -45,11 +45,11 @@ func (a *adoptFlags) runRollback(d *driver) error {
 	if len(all.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, "nothing to roll back: no matching account is currently migrated by \"fairlead adopt\"")
 	}
-	return d.reportRollback(all)
+	return d.printRollbackResults(all)
 }
 
 // listAdopted returns the accounts that match --accounts and are adopted and not rolled back, newest first.
-func (a *adoptFlags) listAdopted(d *driver) ([]*adminv1.WaveAccount, error) {
+func (a *adoptFlags) listAdoptedAccounts(d *migrationClient) ([]*adminv1.WaveAccount, error) {
 	waves, err := d.listAllWaves()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (a *adoptFlags) listAdopted(d *driver) ([]*adminv1.WaveAccount, error) {
 			continue
 		}
 		for _, account := range w.GetAccounts() {
-			if !account.GetTakenBack() && glob.MatchAny(a.accounts, account.GetAccount()) {
+			if !account.GetTakenBack() && glob.MatchAny(a.accountPatterns, account.GetAccount()) {
 				adopted = append(adopted, account)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestWithPlaceholder_ReplacesOnlyArguments(t *testing.T) {
-	got := withPlaceholder("redeploy that agent with a token (fairlead token create --accounts agent)", "agent")
+	got := replaceAccountWithPlaceholder("redeploy that agent with a token (fairlead token create --accounts agent)", "agent")
 	if want := "redeploy that agent with a token (fairlead token create --accounts NAME)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -25,43 +25,43 @@ type accountProblem struct{ account, reason string }
 
 // verifyWave waits until the unverified accounts are usable, monitors the watched accounts, and then marks all of them
 // as verified. usableAfter is the time from start until they were usable.
-func (w *adoption) verifyWave(watched []string, start time.Time) (usableAfter time.Duration, err error) {
-	if err := w.waitUntilUsable(w.unverified, start); err != nil {
+func (w *adoptRun) verifyWave(watched []string, start time.Time) (usableAfter time.Duration, err error) {
+	if err := w.waitUntilUsable(w.unverifiedAccounts, start); err != nil {
 		return 0, err
 	}
 	usableAfter = time.Since(start)
 	if err := w.monitorWave(watched, start); err != nil {
 		return 0, err
 	}
-	for _, name := range w.unverified {
-		w.verified[name] = true
+	for _, name := range w.unverifiedAccounts {
+		w.verifiedAccounts[name] = true
 	}
-	w.unverified = nil
+	w.unverifiedAccounts = nil
 	w.showProgress("")
 	return usableAfter, nil
 }
 
 // waitUntilUsable waits until the accounts are connected and fully cached.
-func (w *adoption) waitUntilUsable(accounts []string, start time.Time) error {
+func (w *adoptRun) waitUntilUsable(accounts []string, start time.Time) error {
 	for {
 		problems, err := w.findProblems(accounts)
 		if err != nil || len(problems) == 0 {
 			return err
 		}
 		if time.Since(start) >= w.waitTimeout {
-			return w.stopError(fmt.Sprintf("%d of %d accounts are not usable after %s", len(problems), len(accounts), w.waitTimeout),
+			return w.migrationStoppedError(fmt.Sprintf("%d of %d accounts are not usable after %s", len(problems), len(accounts), w.waitTimeout),
 				problems)
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.migratedCount(), len(w.ready), len(problems),
-			time.Since(w.startedAt).Round(time.Second)))
-		if err := w.waitFor(time.After(waveInterval)); err != nil {
+		w.showProgress(fmt.Sprintf("%d of %d migrated, %d pending… %s", w.migratedCount(), len(w.readyAccounts),
+			len(problems), time.Since(w.startedAt).Round(time.Second)))
+		if err := w.waitForTimer(time.After(wavePollInterval)); err != nil {
 			return err
 		}
 	}
 }
 
 // stopError returns an error that lists the problems and explains how to resume or roll back.
-func (w *adoption) stopError(summary string, problems []accountProblem) error {
+func (w *adoptRun) migrationStoppedError(summary string, problems []accountProblem) error {
 	const maxListed = 5
 	var text strings.Builder
 	text.WriteString(summary + ":\n")
@@ -77,7 +77,7 @@ func (w *adoption) stopError(summary string, problems []accountProblem) error {
 }
 
 // findProblems returns the problems of the accounts that are not ready, sorted by account name.
-func (w *adoption) findProblems(accounts []string) (problems []accountProblem, err error) {
+func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, err error) {
 	response, err := w.client.ListAccounts(w.cmd.Context(),
 		connect.NewRequest(&adminv1.ListAccountsRequest{KindsOf: accounts}))
 	if err != nil {
@@ -121,14 +121,14 @@ func connectionLabel(a *adminv1.Account) string {
 }
 
 // monitorWave checks for the watch period that the accounts stay ready and that their operations succeed.
-func (w *adoption) monitorWave(accounts []string, start time.Time) error {
-	for deadline := time.Now().Add(w.watchPeriod); ; {
+func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
+	for deadline := time.Now().Add(w.monitorPeriod); ; {
 		problems, err := w.findProblems(accounts)
 		switch {
 		case err != nil:
 			return err
 		case len(problems) > 0:
-			return w.stopError("accounts became unhealthy after the migration", problems)
+			return w.migrationStoppedError("accounts became unhealthy after the migration", problems)
 		}
 		count, err := w.checkOperations(accounts, start)
 		if err != nil {
@@ -138,16 +138,16 @@ func (w *adoption) monitorWave(accounts []string, start time.Time) error {
 			w.operationCount += count
 			return nil
 		}
-		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.migratedCount(), len(w.ready),
+		w.showProgress(fmt.Sprintf("%d of %d migrated, monitoring %d (operations: %d)… %s", w.migratedCount(), len(w.readyAccounts),
 			len(accounts), count, time.Since(w.startedAt).Round(time.Second)))
-		if err := w.waitFor(time.After(min(monitorInterval, time.Until(deadline)))); err != nil {
+		if err := w.waitForTimer(time.After(min(monitorInterval, time.Until(deadline)))); err != nil {
 			return err
 		}
 	}
 }
 
 // checkOperations counts the mutating operations on the accounts since a time. It returns an error if one failed.
-func (w *adoption) checkOperations(accounts []string, since time.Time) (count int, err error) {
+func (w *adoptRun) checkOperations(accounts []string, since time.Time) (count int, err error) {
 	const pageSize = 1000
 	for offset := uint32(0); ; offset += pageSize {
 		response, err := w.client.ListOperations(w.cmd.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{

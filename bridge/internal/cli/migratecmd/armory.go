@@ -20,12 +20,12 @@ import (
 type armoryFlags struct {
 	plan, apply, rollback, list bool
 
-	scope                adminv1.MigrationScope
-	agentFiles, profiles []string
-	kubeconfigDir        string
-	inline, force, yes   bool
-	wave                 uint64
-	waitTimeout          time.Duration
+	scope                      adminv1.MigrationScope
+	agentConfigFiles, profiles []string
+	kubeconfigDir              string
+	inline, force, yes         bool
+	waveID                     uint64
+	waitTimeout                time.Duration
 }
 
 const migrateLong = `Migrate accounts from the Armory Scale Agent in waves, or roll a wave back. Armory's kubesvc_*
@@ -61,7 +61,7 @@ const migrateExample = `  # Show the plan for one team's accounts
   # Roll back wave 3
   fairlead migrate armory --rollback --wave 3 --yes`
 
-const noArmoryAccounts = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
+const noArmoryAccountsMessage = "No matching accounts found in the Armory Scale Agent's tables or in --agent-config files."
 
 // NewCommand returns the "migrate" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -82,8 +82,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	flags.BoolVar(&m.list, "list", false, "list waves and the status of their accounts")
 	flags.StringSliceVar(&m.scope.Accounts, "accounts", nil,
 		"account name patterns (* is a wildcard); --plan defaults to all accounts")
-	flags.Uint64Var(&m.wave, "wave", 0, "wave number for --rollback or --list")
-	flags.StringSliceVar(&m.agentFiles, "agent-config", nil,
+	flags.Uint64Var(&m.waveID, "wave", 0, "wave number for --rollback or --list")
+	flags.StringSliceVar(&m.agentConfigFiles, "agent-config", nil,
 		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inline, "inline", false,
 		"convert the accounts defined in --agent-config to dynamic accounts; reads their kubeconfigs from local files")
@@ -109,11 +109,11 @@ func (m *armoryFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	switch {
 	case m.apply && len(m.scope.Accounts) == 0:
 		return cmdutil.UsageErrorf("--apply requires --accounts; use '*' for all accounts")
-	case m.rollback && m.wave == 0 && len(m.scope.Accounts) == 0:
+	case m.rollback && m.waveID == 0 && len(m.scope.Accounts) == 0:
 		return cmdutil.UsageErrorf("--rollback requires --wave (see --list) or --accounts")
 	case m.rollback && !m.yes:
 		return cmdutil.UsageErrorf("--rollback removes accounts from Spinnaker unless Clouddriver has its own definition of them; pass --yes to confirm")
-	case m.inline && len(m.agentFiles) == 0:
+	case m.inline && len(m.agentConfigFiles) == 0:
 		return cmdutil.UsageErrorf("--inline requires --agent-config")
 	}
 	switch {
@@ -135,7 +135,7 @@ func (m *armoryFlags) loadFiles() (settings []*adminv1.Finding, err error) {
 	if m.scope.Kubeconfigs, err = readKubeconfigDir(m.kubeconfigDir, m.scope.GetAccounts()); err != nil {
 		return nil, err
 	}
-	for _, file := range m.agentFiles {
+	for _, file := range m.agentConfigFiles {
 		entries, err := readAgentAccounts(file, m.inline)
 		if err != nil {
 			return nil, err
@@ -158,7 +158,7 @@ func (m *armoryFlags) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	d, err := newDriver(o, c)
+	d, err := newMigrationClient(o, c)
 	if err != nil {
 		return err
 	}
@@ -170,15 +170,15 @@ func (m *armoryFlags) showPlan(o *cmdutil.Options, c *cobra.Command) error {
 	if err := o.Print(c.OutOrStdout(), plan, func(w io.Writer) { printPlan(w, plan) }); err != nil {
 		return err
 	}
-	return countVerdicts(plan).blockedError()
+	return countPlanStatuses(plan).blockedError()
 }
 
 func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	if len(plan.GetSteps()) == 0 {
-		fmt.Fprintln(w, noArmoryAccounts)
+		fmt.Fprintln(w, noArmoryAccountsMessage)
 	} else {
 		printPlanTable(w, plan)
-		countVerdicts(plan).print(w)
+		countPlanStatuses(plan).print(w)
 	}
 	notes := map[string][]string{}
 	for _, s := range plan.GetSteps() {
@@ -202,29 +202,29 @@ func printPlan(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	}
 	if len(plan.GetSettings()) > 0 {
 		fmt.Fprintln(w)
-		output.Row(w, "SETTING", "STATUS", "DETAILS")
+		output.PrintRow(w, "SETTING", "STATUS", "DETAILS")
 	}
 	for _, f := range plan.GetSettings() {
-		output.Row(w, f.GetCheck(), configcmd.SettingLabel(f.GetLevel()), f.GetText())
+		output.PrintRow(w, f.GetCheck(), configcmd.FindingLevelLabel(f.GetLevel()), f.GetText())
 	}
 }
 
 func (m *armoryFlags) runRollback(o *cmdutil.Options, c *cobra.Command) error {
-	d, err := newDriver(o, c)
+	d, err := newMigrationClient(o, c)
 	if err != nil {
 		return err
 	}
 	response, err := d.rollBack(&adminv1.RollbackMigrationRequest{
-		Wave:     m.wave,
+		Wave:     m.waveID,
 		Accounts: m.scope.GetAccounts(),
 		Force:    m.force,
 	})
 	if err != nil {
-		return d.explainInterrupted(err)
+		return d.addResumeHintIfInterrupted(err)
 	}
 	if len(response.GetResults()) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound,
 			"nothing to roll back: no wave contains a matching account; run \"fairlead migrate armory --list\" to see the waves")
 	}
-	return d.reportRollback(response)
+	return d.printRollbackResults(response)
 }

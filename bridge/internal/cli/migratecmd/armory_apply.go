@@ -16,29 +16,29 @@ func (m *armoryFlags) runApply(o *cmdutil.Options, c *cobra.Command) error {
 	if _, err := m.loadFiles(); err != nil {
 		return err
 	}
-	d, err := newDriver(o, c)
+	d, err := newMigrationClient(o, c)
 	if err != nil {
 		return err
 	}
 	response, err := d.applyWave(&m.scope)
 	if err != nil {
-		return d.explainInterrupted(err)
+		return d.addResumeHintIfInterrupted(err)
 	}
 	id := response.GetWave()
 	var wave *adminv1.Wave
 	if id != 0 {
 		if wave, err = m.waitForWave(d, id); err != nil {
-			return d.explainInterrupted(err)
+			return d.addResumeHintIfInterrupted(err)
 		}
 	}
-	return reportApply(o, c, response, wave)
+	return printApplyResults(o, c, response, wave)
 }
 
 // waitForWave shows progress until no account of the wave is pending or --wait expires.
-func (m *armoryFlags) waitForWave(d *driver, id uint64) (*adminv1.Wave, error) {
+func (m *armoryFlags) waitForWave(d *migrationClient, id uint64) (*adminv1.Wave, error) {
 	d.opts.RetryReads = true
 	start := time.Now()
-	ticker := time.NewTicker(waveInterval)
+	ticker := time.NewTicker(wavePollInterval)
 	defer ticker.Stop()
 	for {
 		response, err := d.listWaves(&adminv1.ListWavesRequest{Waves: []uint64{id}})
@@ -58,14 +58,14 @@ func (m *armoryFlags) waitForWave(d *driver, id uint64) (*adminv1.Wave, error) {
 		if n.pending == 0 || time.Since(start) >= m.waitTimeout {
 			return wave, nil
 		}
-		if err := d.waitFor(ticker.C); err != nil {
+		if err := d.waitForTimer(ticker.C); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // reportApply prints the current status of each account in the response.
-func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
+func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
 	wave *adminv1.Wave) error {
 	current := map[string]*adminv1.WaveAccount{}
 	for _, a := range wave.GetAccounts() {
@@ -87,7 +87,7 @@ func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMig
 			labels[r.GetAccount()] = result
 			r.Done = r.GetDone() && (result == statusUsable || result == statusPrepared || result == statusStored)
 		case r.GetDone():
-			labels[r.GetAccount()] = verdictLabel("here")
+			labels[r.GetAccount()] = planStatusLabel("here")
 		default:
 			labels[r.GetAccount()] = "blocked"
 		}
@@ -98,12 +98,13 @@ func reportApply(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMig
 	total := len(applied.GetResults())
 	err := o.Print(c.OutOrStdout(), applied, func(w io.Writer) {
 		if total == 0 {
-			fmt.Fprintln(w, noArmoryAccounts)
+			fmt.Fprintln(w, noArmoryAccountsMessage)
 			return
 		}
-		output.Row(w, "ACCOUNT", "RESULT", "LOCATION", "REASON")
+		output.PrintRow(w, "ACCOUNT", "RESULT", "LOCATION", "REASON")
 		for _, r := range applied.GetResults() {
-			output.Row(w, r.GetAccount(), labels[r.GetAccount()], current[r.GetAccount()].GetPlace(), r.GetReason())
+			output.PrintRow(w, r.GetAccount(), labels[r.GetAccount()], current[r.GetAccount()].GetPlace(),
+				r.GetReason())
 		}
 		if wave != nil {
 			n := countStatuses(wave.GetAccounts())

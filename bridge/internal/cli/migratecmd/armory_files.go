@@ -107,7 +107,7 @@ func readKubeconfigDir(dir string, patterns []string) (map[string]string, error)
 // ReadProfile returns the account names in a Clouddriver profile, and a finding for each Armory Scale Agent plugin
 // setting in the profile.
 func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err error) {
-	if hint := configcmd.NonProfileHint(file); hint != "" {
+	if hint := configcmd.WrongFileTypeHint(file); hint != "" {
 		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+hint)
 	}
 	content, err := textfile.Read(file)

@@ -15,24 +15,24 @@ import (
 )
 
 func (m *armoryFlags) listWaves(o *cmdutil.Options, c *cobra.Command) error {
-	d, err := newDriver(o, c)
+	d, err := newMigrationClient(o, c)
 	if err != nil {
 		return err
 	}
 	request := &adminv1.ListWavesRequest{}
-	if m.wave != 0 {
-		request.Waves = []uint64{m.wave}
+	if m.waveID != 0 {
+		request.Waves = []uint64{m.waveID}
 	}
 	response, err := d.listWaves(request)
 	if err != nil {
 		return err
 	}
 	waves := response.GetWaves()
-	if m.wave != 0 && len(waves) == 0 {
-		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("wave %d not found", m.wave))
+	if m.waveID != 0 && len(waves) == 0 {
+		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("wave %d not found", m.waveID))
 	}
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		if m.wave != 0 {
+		if m.waveID != 0 {
 			printWave(w, waves[0])
 			return
 		}
@@ -45,10 +45,10 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 		fmt.Fprintln(w, "No waves found. Run \"fairlead migrate armory --plan\" to see which accounts can be migrated.")
 		return
 	}
-	output.Row(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
+	output.PrintRow(w, "WAVE", "STARTED", "USER", "PATTERNS", "ACCOUNTS", "USABLE", "NOT READY", "ROLLED BACK")
 	for _, wave := range waves {
 		n := countStatuses(wave.GetAccounts())
-		output.Row(w, fmt.Sprint(wave.GetWave()), output.Ago(wave.GetCreated(), now), wave.GetActor(),
+		output.PrintRow(w, fmt.Sprint(wave.GetWave()), output.FormatAgo(wave.GetCreated(), now), wave.GetActor(),
 			wavePatterns(wave), fmt.Sprint(len(wave.GetAccounts())),
 			fmt.Sprint(n.usable+n.stored), fmt.Sprint(n.failed+n.pending), fmt.Sprint(n.rolledBack))
 	}
@@ -64,9 +64,9 @@ func wavePatterns(w *adminv1.Wave) string {
 }
 
 func printWave(w io.Writer, wave *adminv1.Wave) {
-	output.Row(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
+	output.PrintRow(w, "ACCOUNT", "RESULT", "STATE", "LOCATION", "REASON")
 	for _, a := range wave.GetAccounts() {
 		result, reason := accountStatus(a)
-		output.Row(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
+		output.PrintRow(w, a.GetAccount(), result, a.GetState(), a.GetPlace(), reason)
 	}
 }

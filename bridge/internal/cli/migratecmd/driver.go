@@ -16,43 +16,44 @@ import (
 )
 
 // waveInterval is how often the accounts of a wave are polled until they are usable.
-const waveInterval = time.Second
+const wavePollInterval = time.Second
 
 const resumeHelp = "Changes that already started continue on the bridges. Run the same command again to resume."
 
 // driver calls the migration API for one run of "adopt" or "migrate armory". The commands differ only in the accounts
 // that they select, in how they verify a wave, and in their reports.
-type driver struct {
+type migrationClient struct {
 	opts   *cmdutil.Options
 	cmd    *cobra.Command
 	client cmdutil.API
 }
 
-func newDriver(o *cmdutil.Options, c *cobra.Command) (*driver, error) {
+func newMigrationClient(o *cmdutil.Options, c *cobra.Command) (*migrationClient, error) {
 	client, err := o.Client()
 	if err != nil {
 		return nil, err
 	}
-	return &driver{opts: o, cmd: c, client: client}, nil
+	return &migrationClient{opts: o, cmd: c, client: client}, nil
 }
 
 // plan returns what would happen to each account in scope. It changes nothing.
-func (d *driver) plan(scope *adminv1.MigrationScope) (*adminv1.PlanMigrationResponse, error) {
+func (d *migrationClient) plan(scope *adminv1.MigrationScope) (*adminv1.PlanMigrationResponse, error) {
 	return unwrapResponse(d.client.PlanMigration(d.cmd.Context(),
 		connect.NewRequest(&adminv1.PlanMigrationRequest{Scope: scope})))
 }
 
 // applyWave starts to migrate the accounts in scope that are ready. It does not wait until they are usable.
-func (d *driver) applyWave(scope *adminv1.MigrationScope) (*adminv1.ApplyMigrationResponse, error) {
+func (d *migrationClient) applyWave(scope *adminv1.MigrationScope) (*adminv1.ApplyMigrationResponse, error) {
 	return unwrapResponse(d.client.ApplyMigration(d.cmd.Context(),
 		connect.NewRequest(&adminv1.ApplyMigrationRequest{Scope: scope})))
 }
 
-func (d *driver) rollBack(request *adminv1.RollbackMigrationRequest) (*adminv1.RollbackMigrationResponse, error) {
+func (d *migrationClient) rollBack(request *adminv1.RollbackMigrationRequest) (*adminv1.RollbackMigrationResponse,
+	error) {
 	return unwrapResponse(d.client.RollbackMigration(d.cmd.Context(), connect.NewRequest(request)))
 }
 
-func (d *driver) listWaves(request *adminv1.ListWavesRequest) (*adminv1.ListWavesResponse, error) {
+func (d *migrationClient) listWaves(request *adminv1.ListWavesRequest) (*adminv1.ListWavesResponse, error) {
 	return unwrapResponse(d.client.ListWaves(d.cmd.Context(), connect.NewRequest(request)))
 }
 
@@ -65,7 +66,7 @@ func unwrapResponse[T any](response *connect.Response[T], err error) (*T, error)
 }
 
 // listAllWaves returns every wave. A migration with small waves has more of them than fit in one response.
-func (d *driver) listAllWaves() ([]*adminv1.Wave, error) {
+func (d *migrationClient) listAllWaves() ([]*adminv1.Wave, error) {
 	const pageSize = 200
 	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: pageSize})
 	if err != nil {
@@ -90,7 +91,7 @@ func (d *driver) listAllWaves() ([]*adminv1.Wave, error) {
 }
 
 // reportRollback prints the result for each account. It returns an error unless all accounts were rolled back.
-func (d *driver) reportRollback(response *adminv1.RollbackMigrationResponse) error {
+func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrationResponse) error {
 	list := response.GetResults()
 	failed := 0
 	for _, r := range list {
@@ -99,9 +100,9 @@ func (d *driver) reportRollback(response *adminv1.RollbackMigrationResponse) err
 		}
 	}
 	err := d.opts.Print(d.cmd.OutOrStdout(), response, func(w io.Writer) {
-		output.Row(w, "ACCOUNT", "RESULT", "REASON")
+		output.PrintRow(w, "ACCOUNT", "RESULT", "REASON")
 		for _, r := range list {
-			output.Row(w, r.GetAccount(), map[bool]string{true: statusRolledBack,
+			output.PrintRow(w, r.GetAccount(), map[bool]string{true: statusRolledBack,
 				false: "not rolled back"}[r.GetDone()],
 				r.GetReason())
 		}
@@ -114,7 +115,7 @@ func (d *driver) reportRollback(response *adminv1.RollbackMigrationResponse) err
 }
 
 // waitFor blocks until timer fires or the command is interrupted.
-func (d *driver) waitFor(timer <-chan time.Time) error {
+func (d *migrationClient) waitForTimer(timer <-chan time.Time) error {
 	select {
 	case <-d.cmd.Context().Done():
 		return d.cmd.Context().Err()
@@ -124,14 +125,14 @@ func (d *driver) waitFor(timer <-chan time.Time) error {
 }
 
 // showProgress replaces the progress line on a terminal. An empty text clears the line.
-func (d *driver) showProgress(text string) {
+func (d *migrationClient) showProgress(text string) {
 	if d.opts.IsTerminal(os.Stderr) {
 		_, _ = io.WriteString(os.Stderr, "\r\x1b[K"+text)
 	}
 }
 
 // explainInterrupted adds how to resume to the error of an interrupted command.
-func (d *driver) explainInterrupted(err error) error {
+func (d *migrationClient) addResumeHintIfInterrupted(err error) error {
 	if err != nil && d.opts.ExitCode(err) == cmdutil.ExitInterrupted {
 		return cmdutil.NewError(cmdutil.ExitInterrupted, "interrupted\n"+resumeHelp)
 	}
@@ -139,9 +140,9 @@ func (d *driver) explainInterrupted(err error) error {
 }
 
 // explainResumable is like explainInterrupted, but also covers an unreachable bridge.
-func (d *driver) explainResumable(err error) error {
+func (d *migrationClient) addResumeHint(err error) error {
 	if d.opts.ExitCode(err) == cmdutil.ExitUnreachable {
 		return cmdutil.NewError(cmdutil.ExitUnreachable, err.Error()+"\n"+resumeHelp)
 	}
-	return d.explainInterrupted(err)
+	return d.addResumeHintIfInterrupted(err)
 }

@@ -10,9 +10,9 @@ import (
 )
 
 // verdictCounts is the number of accounts in a plan for each verdict.
-type verdictCounts struct{ ready, migrated, blocked int }
+type planCounts struct{ ready, migrated, blocked int }
 
-func countVerdicts(plan *adminv1.PlanMigrationResponse) (counts verdictCounts) {
+func countPlanStatuses(plan *adminv1.PlanMigrationResponse) (counts planCounts) {
 	for _, s := range plan.GetSteps() {
 		switch s.GetVerdict() {
 		case "ready":
@@ -26,12 +26,12 @@ func countVerdicts(plan *adminv1.PlanMigrationResponse) (counts verdictCounts) {
 	return counts
 }
 
-func (n verdictCounts) print(w io.Writer) {
+func (n planCounts) print(w io.Writer) {
 	fmt.Fprintf(w, "\n%d ready, %d already migrated, %d blocked.\n", n.ready, n.migrated, n.blocked)
 }
 
 // blockedError returns the error for a plan with blocked accounts, or nil if no account is blocked.
-func (n verdictCounts) blockedError() error {
+func (n planCounts) blockedError() error {
 	if n.blocked == 0 {
 		return nil
 	}
@@ -42,17 +42,17 @@ func (n verdictCounts) blockedError() error {
 // printPlanTable writes one row for each account. It writes nothing for an empty plan.
 func printPlanTable(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	if len(plan.GetSteps()) > 0 {
-		output.Row(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
+		output.PrintRow(w, "ACCOUNT", "PLAN", "CURRENT", "TARGET")
 	}
 	for _, s := range plan.GetSteps() {
-		output.Row(w, s.GetAccount(), verdictLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
+		output.PrintRow(w, s.GetAccount(), planStatusLabel(s.GetVerdict()), s.GetNow(), s.GetBecomes())
 	}
 }
 
 // verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
-func verdictLabel(verdict string) string {
-	if verdict == "here" {
+func planStatusLabel(status string) string {
+	if status == "here" {
 		return "migrated"
 	}
-	return verdict
+	return status
 }

@@ -127,7 +127,7 @@ func findOperation(o *cmdutil.Options, c *cobra.Command, id string) (*adminv1.Op
 type agentNames map[string]string
 
 func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
-	response, err := cmdutil.LookUp(ctx, o, cmdutil.API.ListAgents, &adminv1.ListAgentsRequest{})
+	response, err := cmdutil.CallWithShortTimeout(ctx, o, cmdutil.API.ListAgents, &adminv1.ListAgentsRequest{})
 	if err != nil {
 		return nil
 	}
@@ -173,10 +173,10 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 		if o.IsWide() {
 			agents = lookUpAgentNames(c.Context(), o)
 		}
-		output.Row(w, o.AppendWide([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION",
+		output.PrintRow(w, o.AppendWide([]string{"RECEIVED", "ACCOUNT", "VERB", "TARGET", "OUTCOME", "DURATION",
 			"AGENT TIME", "USER", "EXECUTION", "ID"}, "BRIDGE", "AGENT", "REASON")...)
 		for _, op := range response.GetOperations() {
-			output.Row(w, o.AppendWide([]string{op.GetReceived().AsTime().Format(time.RFC3339), op.GetAccount(),
+			output.PrintRow(w, o.AppendWide([]string{op.GetReceived().AsTime().Format(time.RFC3339), op.GetAccount(),
 				displayVerb(op), op.GetTarget(), displayOutcome(op), formatElapsed(op.GetReceived(), op.GetAnswered()),
 				formatElapsed(op.GetStarted(), op.GetFinished()), op.GetUser(), op.GetExecution(), op.GetId()},
 				op.GetBridge(), agents.forOperation(op), op.GetReason())...)
@@ -219,7 +219,7 @@ func printOperation(w io.Writer, op *adminv1.Operation, agents agentNames) {
 		{"AGENT", agents.forOperation(op)},
 		{"RECEIVED", op.GetReceived().AsTime().Format(time.RFC3339Nano)},
 	} {
-		output.Row(w, line[0], line[1])
+		output.PrintRow(w, line[0], line[1])
 	}
 	for _, hop := range []struct {
 		name string
@@ -230,9 +230,9 @@ func printOperation(w io.Writer, op *adminv1.Operation, agents agentNames) {
 		if hop.at != nil {
 			after = "+" + formatElapsed(op.GetReceived(), hop.at)
 		}
-		output.Row(w, hop.name, after)
+		output.PrintRow(w, hop.name, after)
 	}
-	output.Row(w, "API SERVER TIME", fmt.Sprintf("%dms", op.GetServerMs()))
+	output.PrintRow(w, "API SERVER TIME", fmt.Sprintf("%dms", op.GetServerMs()))
 }
 
 func modeCommand(o *cmdutil.Options) *cobra.Command {
@@ -273,11 +273,11 @@ match an account, the longest one applies. In-progress operations are not affect
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response.Msg, func(w io.Writer) {
-				output.Row(w, "PATTERN", "MODE", "SINCE")
+				output.PrintRow(w, "PATTERN", "MODE", "SINCE")
 				for _, m := range response.Msg.GetModes() {
-					output.Row(w, m.GetPattern(), m.GetMode(), output.Ago(m.GetSince(), time.Now()))
+					output.PrintRow(w, m.GetPattern(), m.GetMode(), output.FormatAgo(m.GetSince(), time.Now()))
 				}
-				output.Row(w, "(default)", response.Msg.GetDefaultMode(), "")
+				output.PrintRow(w, "(default)", response.Msg.GetDefaultMode(), "")
 			})
 		},
 	}

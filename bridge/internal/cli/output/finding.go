@@ -11,15 +11,15 @@ import (
 func PrintFinding(w io.Writer, f *adminv1.Finding, now time.Time) {
 	since := ""
 	if f.GetSince() != nil {
-		since = " (since " + Ago(f.GetSince(), now) + ")"
+		since = " (since " + FormatAgo(f.GetSince(), now) + ")"
 	}
 	level := f.GetLevel()
 	if level == "fault" {
 		level = "error"
 	}
-	Row(w, level, f.GetCheck()+since)
-	Row(w, "why", f.GetText())
+	PrintRow(w, level, f.GetCheck()+since)
+	PrintRow(w, "why", f.GetText())
 	if f.GetFix() != "" {
-		Row(w, "fix", f.GetFix())
+		PrintRow(w, "fix", f.GetFix())
 	}
 }

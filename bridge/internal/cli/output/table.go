@@ -7,7 +7,7 @@ import (
 )
 
 // Row writes one table row. Empty cells are printed as a dash.
-func Row(w io.Writer, cells ...string) {
+func PrintRow(w io.Writer, cells ...string) {
 	for i, c := range cells {
 		// Tabs and newlines would break the table, and text from agents may contain terminal control characters.
 		if cells[i] = OneLine(c); cells[i] == "" {

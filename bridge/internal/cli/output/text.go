@@ -58,7 +58,7 @@ func sanitizeRune(r rune) rune {
 }
 
 // Ago formats a past time relative to now. It returns "" for nil.
-func Ago(t *timestamppb.Timestamp, now time.Time) string {
+func FormatAgo(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return ""
 	}
@@ -66,7 +66,7 @@ func Ago(t *timestamppb.Timestamp, now time.Time) string {
 }
 
 // Until formats a future time relative to now. It returns "never" for nil and "expired" for a past time.
-func Until(t *timestamppb.Timestamp, now time.Time) string {
+func FormatUntil(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return "never"
 	}

@@ -35,7 +35,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 var secretNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`)
 
 // pluginFiles are a certificate, its key and the CA, named as in a Kubernetes TLS Secret.
-type pluginFiles []struct {
+type tlsFiles []struct {
 	name    string
 	content []byte
 }
@@ -107,7 +107,7 @@ func checkWritable(dir string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, description string) (files pluginFiles,
+func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, description string) (files tlsFiles,
 	id string, err error) {
 	client, err := o.Client()
 	if err != nil {
@@ -134,7 +134,7 @@ func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, d
 		return nil, "", err
 	}
 	encodePEM := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
-	return pluginFiles{
+	return tlsFiles{
 		{"ca.crt", encodePEM("CERTIFICATE", response.Msg.GetCa())}, {"tls.key", encodePEM("PRIVATE KEY", private)},
 		{"tls.crt", encodePEM("CERTIFICATE", response.Msg.GetCertificate())},
 	}, response.Msg.GetId(), nil
@@ -142,7 +142,7 @@ func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, d
 
 // write replaces each file atomically, because the running plugin reloads them. While the key and the certificate do
 // not match, the plugin keeps using the previous pair.
-func (files pluginFiles) write(dir string) error {
+func (files tlsFiles) write(dir string) error {
 	for _, f := range files {
 		temporary, err := os.CreateTemp(dir, ".fairlead-*") // The file has mode 0600.
 		if err != nil {
@@ -159,7 +159,7 @@ func (files pluginFiles) write(dir string) error {
 	return nil
 }
 
-func (files pluginFiles) printSecret(out io.Writer, name, id string) error {
+func (files tlsFiles) printSecret(out io.Writer, name, id string) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# Certificate %s. To revoke it, run \"fairlead token revoke %s\".\napiVersion: v1\nkind: Secret\nmetadata: {name: %s}\ntype: kubernetes.io/tls\ndata:\n", id, id, name)
 	for _, f := range files {

@@ -40,7 +40,7 @@ of all bridges.`,
 				// The status is most needed when the bridge cannot list its accounts.
 				if accounts, err := cmdutil.Call(o, c, cmdutil.API.ListAccounts,
 					&adminv1.ListAccountsRequest{}); err != nil {
-					output.Row(w, "ACCOUNTS", "unknown ("+err.Error()+")")
+					output.PrintRow(w, "ACCOUNTS", "unknown ("+err.Error()+")")
 				} else {
 					printHealthSummary(w, accounts.GetAccounts())
 				}
@@ -58,7 +58,7 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 		health := accounthealth.Of(a)
 		names[health] = append(names[health], a.GetName())
 	}
-	output.Row(w, "ACCOUNTS", fmt.Sprint(len(accounts)))
+	output.PrintRow(w, "ACCOUNTS", fmt.Sprint(len(accounts)))
 	for _, health := range accounthealth.All() {
 		list := names[health]
 		if len(list) == 0 {
@@ -73,26 +73,26 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 }
 
 func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, now time.Time) {
-	output.Row(w, "BRIDGE", s.GetBridge())
+	output.PrintRow(w, "BRIDGE", s.GetBridge())
 	if location, found := o.BridgeLocation(); found {
-		output.Row(w, "CONTEXT", location.Context)
-		output.Row(w, "POD", location.Namespace+"/"+location.Pod)
+		output.PrintRow(w, "CONTEXT", location.Context)
+		output.PrintRow(w, "POD", location.Namespace+"/"+location.Pod)
 	}
-	output.Row(w, "VERSION", s.GetVersion())
-	output.Row(w, "STARTED", output.Ago(s.GetStarted(), now))
-	output.Row(w, "CA PIN", s.GetCaPin())
+	output.PrintRow(w, "VERSION", s.GetVersion())
+	output.PrintRow(w, "STARTED", output.FormatAgo(s.GetStarted(), now))
+	output.PrintRow(w, "CA PIN", s.GetCaPin())
 	key := s.GetSealingKey()
 	if previous := s.GetFormerKeys(); len(previous) > 0 {
 		key += " (previous: " + output.TruncateList(previous) + ")"
 	}
-	output.Row(w, "ENCRYPTION KEY", key)
-	output.Row(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
-	output.Row(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
+	output.PrintRow(w, "ENCRYPTION KEY", key)
+	output.PrintRow(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
+	output.PrintRow(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
 	if len(s.GetProblems()) == 0 {
-		output.Row(w, "PROBLEMS", "none")
+		output.PrintRow(w, "PROBLEMS", "none")
 	}
 	for _, p := range s.GetProblems() {
-		output.Row(w, "PROBLEM", p)
+		output.PrintRow(w, "PROBLEM", p)
 	}
 }
 
@@ -101,11 +101,12 @@ func printSessions(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse
 		fmt.Fprintln(w, `No agent is connected to this bridge. Run "fairlead agent list" to see the agents of all bridges.`)
 		return
 	}
-	output.Row(w, o.AppendWide([]string{"AGENT", "VERSION", "ADDRESS", "CONNECTED", "ACCOUNTS"}, "CAPABILITY",
+	output.PrintRow(w, o.AppendWide([]string{"AGENT", "VERSION", "ADDRESS", "CONNECTED", "ACCOUNTS"}, "CAPABILITY",
 		"INSTANCE", "SESSION", "OUTDATED")...)
 	for _, v := range s.GetSessions() {
-		output.Row(w, o.AppendWide([]string{v.GetAgent(), v.GetVersion(), v.GetRemoteAddress(), output.Ago(v.GetSince(),
-			now),
+		output.PrintRow(w, o.AppendWide([]string{v.GetAgent(), v.GetVersion(), v.GetRemoteAddress(),
+			output.FormatAgo(v.GetSince(),
+				now),
 			output.TruncateList(v.GetAccounts())},
 			fmt.Sprint(v.GetCapability()), v.GetInstance(), v.GetSession(), v.GetOutdated())...)
 	}

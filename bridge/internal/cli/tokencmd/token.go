@@ -74,13 +74,13 @@ the accounts that match --accounts.`,
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-				output.Row(w, "TOKEN", response.GetToken())
-				output.Row(w, "ID", response.GetId())
+				output.PrintRow(w, "TOKEN", response.GetToken())
+				output.PrintRow(w, "ID", response.GetId())
 				if role != "" {
 					fmt.Fprintf(w, "\nThis token grants the role %s. It will not be shown again.\nSave it in a file that only the user can read, and pass that file with --token-file.\n", describeRole(role, accounts))
 					return
 				}
-				output.Row(w, "CA PIN", response.GetCaPin())
+				output.PrintRow(w, "CA PIN", response.GetCaPin())
 				fmt.Fprintf(w, "\nAn agent with this token can serve these accounts: %s\nThe token will not be shown again. Configure the agent with the token (clouddriver.auth.tokenFile) and the CA pin (clouddriver.tls.pin).\n", strings.Join(accounts, ", "))
 			})
 		},
@@ -125,20 +125,21 @@ func printTokens(w io.Writer, tokens []*adminv1.Token, now time.Time) {
 		fmt.Fprintln(w, "No tokens found. Run \"fairlead token create --accounts PATTERN\" to create one.")
 		return
 	}
-	output.Row(w, "ID", "ROLE", "ACCOUNTS", "USES", "CREATED", "EXPIRES", "LAST USED", "DESCRIPTION")
+	output.PrintRow(w, "ID", "ROLE", "ACCOUNTS", "USES", "CREATED", "EXPIRES", "LAST USED", "DESCRIPTION")
 	for _, t := range tokens {
-		expires, used := output.Until(t.GetExpires(), now), "never"
+		expires, used := output.FormatUntil(t.GetExpires(), now), "never"
 		if t.GetRevoked() {
 			expires = "revoked"
 		}
 		if t.GetLastUsed() != nil {
-			used = output.Ago(t.GetLastUsed(), now)
+			used = output.FormatAgo(t.GetLastUsed(), now)
 		}
 		uses, role := "unlimited", cmp.Or(t.GetRole(), "agent")
 		if t.GetUses() > 0 {
 			uses = fmt.Sprintf("%d of %d", t.GetUsed(), t.GetUses())
 		}
-		output.Row(w, t.GetId(), role, output.TruncateList(t.GetAccounts()), uses, output.Ago(t.GetCreated(), now),
+		output.PrintRow(w, t.GetId(), role, output.TruncateList(t.GetAccounts()), uses, output.FormatAgo(t.GetCreated(),
+			now),
 			expires, used, t.GetDescription())
 	}
 }

@@ -34,9 +34,10 @@ func showVersion(o *cmdutil.Options, c *cobra.Command, clientOnly bool) error {
 	fields := map[string]any{"clientVersion": bridge.Version()}
 	var status *adminv1.GetStatusResponse
 	if !clientOnly {
-		err := o.FindBridge(c.Context())
+		err := o.ConnectToBridgePod(c.Context())
 		if err == nil {
-			status, err = cmdutil.LookUp(c.Context(), o, cmdutil.API.GetStatus, &adminv1.GetStatusRequest{})
+			status, err = cmdutil.CallWithShortTimeout(c.Context(), o, cmdutil.API.GetStatus,
+				&adminv1.GetStatusRequest{})
 		}
 		switch {
 		case c.Context().Err() != nil:
@@ -52,9 +53,9 @@ func showVersion(o *cmdutil.Options, c *cobra.Command, clientOnly bool) error {
 		return err
 	}
 	return o.Print(c.OutOrStdout(), document, func(w io.Writer) {
-		output.Row(w, "Client version:", bridge.Version())
+		output.PrintRow(w, "Client version:", bridge.Version())
 		if status != nil {
-			output.Row(w, "Bridge version:", status.GetVersion())
+			output.PrintRow(w, "Bridge version:", status.GetVersion())
 		}
 	})
 }

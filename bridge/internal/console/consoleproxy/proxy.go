@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	codePath          = "/login"
+	loginCodePath     = "/login"
 	maxConnections    = 64
 	readHeaderTimeout = 10 * time.Second
 	shutdownTimeout   = time.Second
@@ -58,19 +58,19 @@ type Options struct {
 type Proxy struct {
 	options  Options
 	listener net.Listener
-	upstream *upstream
+	upstream *sessionTransport
 	// cookieName contains the port, because browsers share cookies among the ports of a host.
 	cookieName string
 
 	mu sync.Mutex
 	// code is the unused login code, and session is the value of the browser's cookie. Exactly one is set.
-	code, session string
+	loginCode, sessionID string
 }
 
 // Listen logs in to the bridge's console and opens the local port. The caller must call Run.
 func Listen(ctx context.Context, options Options) (*Proxy, error) {
-	p := &Proxy{options: options, code: rand.Text()}
-	p.upstream = &upstream{bridge: options.Bridge, transport: options.Transport, token: options.Token}
+	p := &Proxy{options: options, loginCode: rand.Text()}
+	p.upstream = &sessionTransport{bridgeURL: options.Bridge, transport: options.Transport, getToken: options.Token}
 	if err := p.upstream.logIn(ctx); err != nil {
 		return nil, err
 	}
@@ -87,20 +87,20 @@ func Listen(ctx context.Context, options Options) (*Proxy, error) {
 func (p *Proxy) LoginURL() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return fmt.Sprintf("http://%s%s?code=%s", p.listener.Addr(), codePath, p.code)
+	return fmt.Sprintf("http://%s%s?code=%s", p.listener.Addr(), loginCodePath, p.loginCode)
 }
 
 // Run serves the console until ctx ends.
 func (p *Proxy) Run(ctx context.Context) error {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+codePath, p.logIn)
+	mux.HandleFunc("GET "+loginCodePath, p.handleLogin)
 	home := p.requireSession(http.RedirectHandler(console.Path, http.StatusSeeOther))
 	mux.Handle("GET /{$}", home)
 	mux.Handle("GET "+loginPath, home)
 	mux.Handle("POST "+loginPath, home)
-	mux.Handle("POST "+console.Path+"logout", p.requireSession(http.HandlerFunc(p.logOut)))
+	mux.Handle("POST "+console.Path+"logout", p.requireSession(http.HandlerFunc(p.handleLogout)))
 	mux.Handle(console.Path, p.requireSession(bufferBody(&httputil.ReverseProxy{
-		Rewrite:      p.rewrite,
+		Rewrite:      p.rewriteRequest,
 		Transport:    p.upstream,
 		ErrorHandler: showProxyError,
 		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
@@ -143,7 +143,7 @@ func (p *Proxy) hasSession(r *http.Request) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, cookie := range r.CookiesNamed(p.cookieName) {
-		if matchesSecret(cookie.Value, p.session) {
+		if matchesSecret(cookie.Value, p.sessionID) {
 			return true
 		}
 	}
@@ -155,18 +155,18 @@ func matchesSecret(presented, secret string) bool {
 }
 
 // redeem exchanges the login code for a session. It returns "" if the code is wrong or was already used.
-func (p *Proxy) redeem(code string) string {
+func (p *Proxy) redeemLoginCode(code string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !matchesSecret(code, p.code) {
+	if !matchesSecret(code, p.loginCode) {
 		return ""
 	}
-	p.code, p.session = "", rand.Text()
-	return p.session
+	p.loginCode, p.sessionID = "", rand.Text()
+	return p.sessionID
 }
 
-func (p *Proxy) logIn(w http.ResponseWriter, r *http.Request) {
-	if session := p.redeem(r.URL.Query().Get("code")); session != "" {
+func (p *Proxy) handleLogin(w http.ResponseWriter, r *http.Request) {
+	if session := p.redeemLoginCode(r.URL.Query().Get("code")); session != "" {
 		http.SetCookie(w, &http.Cookie{
 			Name: p.cookieName, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		})
@@ -180,9 +180,9 @@ func (p *Proxy) logIn(w http.ResponseWriter, r *http.Request) {
 	writePage(w, http.StatusOK, RedirectPage(console.Path))
 }
 
-func (p *Proxy) logOut(w http.ResponseWriter, _ *http.Request) {
+func (p *Proxy) handleLogout(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Lock()
-	p.code, p.session = rand.Text(), ""
+	p.loginCode, p.sessionID = rand.Text(), ""
 	p.mu.Unlock()
 	http.SetCookie(w, &http.Cookie{Name: p.cookieName, Path: "/", MaxAge: -1})
 	p.options.OnLogout(p.LoginURL())
@@ -191,7 +191,7 @@ func (p *Proxy) logOut(w http.ResponseWriter, _ *http.Request) {
 
 // rewrite addresses a request to the bridge. It keeps the headers that the console's own CSRF check uses: the proxy's
 // origin becomes the bridge's origin, and any other origin stays foreign.
-func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
+func (p *Proxy) rewriteRequest(r *httputil.ProxyRequest) {
 	r.SetURL(p.options.Bridge)
 	if r.In.Header.Get("Origin") == "http://"+r.In.Host {
 		r.Out.Header.Set("Origin", p.options.Bridge.Scheme+"://"+p.options.Bridge.Host)

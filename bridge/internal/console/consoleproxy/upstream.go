@@ -23,16 +23,16 @@ var ErrTokenRejected = errors.New("the bridge rejected the token; it may have ex
 	"or the bridge is too old to have a console")
 
 // upstream is a transport that holds the session with the bridge's console.
-type upstream struct {
-	bridge    *url.URL
+type sessionTransport struct {
+	bridgeURL *url.URL
 	transport http.RoundTripper
-	token     func(context.Context) (string, error)
+	getToken  func(context.Context) (string, error)
 	cookies   atomic.Pointer[[]*http.Cookie]
 }
 
 // RoundTrip sends a request with the session cookie. The console redirects to its login page before it acts on a
 // request, so that request can be resent with a new session.
-func (u *upstream) RoundTrip(request *http.Request) (*http.Response, error) {
+func (u *sessionTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := u.send(request.Clone(request.Context()))
 	if err != nil || !redirectsToLogin(response) {
 		return response, err
@@ -55,7 +55,7 @@ func (u *upstream) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // send replaces the request's cookies, and removes those of the response.
-func (u *upstream) send(request *http.Request) (*http.Response, error) {
+func (u *sessionTransport) send(request *http.Request) (*http.Response, error) {
 	request.Header.Del("Cookie")
 	for _, cookie := range *u.cookies.Load() {
 		request.AddCookie(cookie)
@@ -73,7 +73,7 @@ func redirectsToLogin(response *http.Response) bool {
 }
 
 // logIn starts a session. It tries twice, because the token may be from a pod that has just been replaced.
-func (u *upstream) logIn(ctx context.Context) error {
+func (u *sessionTransport) logIn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	err := u.submitToken(ctx)
@@ -83,12 +83,12 @@ func (u *upstream) logIn(ctx context.Context) error {
 	return err
 }
 
-func (u *upstream) submitToken(ctx context.Context) error {
-	token, err := u.token(ctx)
+func (u *sessionTransport) submitToken(ctx context.Context) error {
+	token, err := u.getToken(ctx)
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, u.bridge.JoinPath(loginPath).String(),
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, u.bridgeURL.JoinPath(loginPath).String(),
 		strings.NewReader(url.Values{"token": {token}}.Encode()))
 	if err != nil {
 		return err
