@@ -24,7 +24,7 @@ import (
 // completer returns the candidates for an argument or flag. args are the arguments that were already typed.
 type completer func(ctx context.Context, args []string) ([]cobra.Completion, error)
 
-// completers looks up completion candidates in the bridge and the kubeconfig.
+// completionProvider looks up completion candidates in the bridge and the kubeconfig.
 type completionProvider struct{ *cmdutil.Options }
 
 // registerCompletions adds shell completion for the arguments and flags of a command.
@@ -33,7 +33,7 @@ func (o completionProvider) registerCompletions(c *cobra.Command) {
 	if complete := o.argumentCompleter(path); complete != nil {
 		c.ValidArgsFunction = completionFunc(complete, false)
 	}
-	// Registration fails only if the flag does not exist or already has a completion.
+	// Ignore registration errors. They occur only if the flag does not exist or already has a completion.
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		kind := f.Value.Type()
 		if complete := o.flagCompleter(path, f.Name); complete != nil && kind != "bool" && kind != "stringToString" {
@@ -132,7 +132,8 @@ func excludeCandidates(candidates []cobra.Completion, names []string) []cobra.Co
 	})
 }
 
-// byPosition completes each argument with the completer at its position.
+// positionalCompleter returns a completer that uses the first of completers for the first argument, the second for the
+// second argument, and so on.
 func positionalCompleter(completers ...completer) completer {
 	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
 		if len(args) >= len(completers) {
@@ -142,7 +143,7 @@ func positionalCompleter(completers ...completer) completer {
 	}
 }
 
-// withoutRepeats completes any number of arguments, and omits those that were already typed.
+// variadicCompleter returns a completer for any number of arguments. It omits the candidates that were already typed.
 func variadicCompleter(complete completer) completer {
 	return func(ctx context.Context, args []string) ([]cobra.Completion, error) {
 		candidates, err := complete(ctx, args)
@@ -154,7 +155,8 @@ func staticCompleter(values ...string) completer {
 	return func(context.Context, []string) ([]cobra.Completion, error) { return values, nil }
 }
 
-// describedAs returns a candidate with a description. Either can contain text from an agent or a cluster.
+// candidateWithDescription returns a completion candidate. It sanitizes the name and the description, because both can
+// contain text from an agent or a cluster.
 func candidateWithDescription(name, description string) cobra.Completion {
 	return cobra.CompletionWithDesc(output.OneLine(name), output.OneLine(description))
 }
@@ -183,13 +185,13 @@ func (o completionProvider) completeDynamicAccounts(ctx context.Context, _ []str
 	}), err
 }
 
-// completeGroups includes groups that are unavailable.
+// completeGroups completes the names of all groups, including unavailable groups.
 func (o completionProvider) completeGroups(ctx context.Context, _ []string) ([]cobra.Completion, error) {
 	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.API.ListGroups, &adminv1.ListGroupsRequest{})
 	return output.Names(response.GetGroups(), (*adminv1.Group).GetName), err
 }
 
-// completeAccountsAndGroups omits groups that are unavailable.
+// completeAccountsAndGroups completes the names of accounts and of available groups.
 func (o completionProvider) completeAccountsAndGroups(ctx context.Context, args []string) ([]cobra.Completion, error) {
 	names, err := o.completeAccounts(ctx, args)
 	if err != nil {
@@ -267,7 +269,7 @@ func (o completionProvider) completeZones(ctx context.Context, _ []string) ([]co
 	return slices.Compact(zones), err
 }
 
-// operationVerbs returns the verbs as the history stores them.
+// operationVerbs returns the verbs of all operations, spelled as in the operation history.
 func operationVerbs() []string {
 	fields := (&linkv1.Operation{}).ProtoReflect().Descriptor().Oneofs().ByName("operation").Fields()
 	verbs := make([]string, fields.Len())

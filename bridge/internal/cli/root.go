@@ -61,7 +61,8 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		if err := o.Kube.ValidateContextFlag(c); err != nil {
 			return err
 		}
-		// Cobra validates flag groups only after this hook.
+		// Validate the flag groups here. Cobra validates them only after this hook, when the failure would no longer
+		// count as a usage error.
 		if err := c.ValidateFlagGroups(); err != nil {
 			return explainFlagError(c, err)
 		}

@@ -21,7 +21,8 @@ type accountPage struct {
 	Actions  []accountAction
 	// Agents are the agents that serve the account, or that last served it.
 	Agents []*adminv1.Agent
-	// Server is the API server's host and CA is the start of its CA's fingerprint. Each is empty if not reported.
+	// Server is the host of the API server. CA is a prefix of the fingerprint of the API server's CA. Each field is
+	// empty if the agent did not report it.
 	Server, CA  string
 	Permissions []permission
 	Namespaces  []string
@@ -41,7 +42,8 @@ func (c *Console) handleAccount(req *pageRequest) error {
 	name := req.PathValue("name")
 	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound && successNotice(req, name) != "" {
-		// The action removed the page: a released account that is resumed has no page until its agent reconnects.
+		// The user just ran an action after which the account has no page, so show the success message on the account
+		// list. For example, a released account that is resumed has no page until its agent reconnects.
 		http.Redirect(req.w, req.Request, pagePath("accounts")+"?"+req.URL.Query().Encode(), http.StatusSeeOther)
 		return nil
 	}
@@ -121,8 +123,8 @@ func (p *accountPage) parseDeclaration(declaration string) {
 	slices.SortFunc(p.Permissions, func(a, b permission) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// operationsMode returns an account's routing mode and the longest pattern that sets it. The pattern is empty if the
-// default mode applies.
+// operationsMode returns an account's routing mode and the pattern that sets the mode. If several patterns match, the
+// longest applies. The pattern is empty if the default mode applies.
 func operationsMode(account string, r *adminv1.ListOperationsModesResponse) (mode, pattern string) {
 	mode = r.GetDefaultMode()
 	for _, m := range r.GetModes() {

@@ -20,11 +20,12 @@ import (
 // defaultRowLimit is the number of rows that a table shows initially. It is small so that the page loads quickly.
 const defaultRowLimit = 100
 
-// table is the filter, sort and paging state of a table, which is stored in the URL: ?q=&state=&sort=&show=.
+// table is the filter, sort and paging state of a table. The URL stores this state as ?q=&state=&sort=&show=.
 type table struct {
 	query url.Values
 	path  string
-	// Displayed, Matching and Total count the rows on the page, the rows that match the filter, and all rows.
+	// Displayed is the number of rows on the page. Matching is the number of rows that match the filter. Total is the
+	// number of rows before filtering.
 	Displayed, Matching, Total int
 }
 
@@ -56,7 +57,8 @@ type column struct {
 	Sorted string
 }
 
-// Columns converts "key:Title:class" specs to headings. Each link cycles through ascending, descending and unsorted.
+// Columns returns a column heading for each "key:Title:class" spec. Repeated clicks on a heading switch between
+// ascending, descending and the default order.
 func (t table) Columns(specs ...string) (list []column) {
 	for _, spec := range specs {
 		parts := strings.Split(spec+"::", ":")
@@ -144,8 +146,9 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 		page{Title: "Accounts", Nav: "accounts", Notice: successNotice(req, p.Get("account")), Body: p})
 }
 
-// matchesState reports whether an account matches the state filter: a health value, "unwell" for accounts that need
-// attention, or a value of the API's state field. Health takes precedence, so that the counts on the Fleet page match.
+// matchesState reports whether an account matches the state filter. The filter is a health value, a value of the API's
+// state field, or "unwell" for all accounts that need attention. Health values are checked first, so that the list
+// agrees with the counts on the Fleet page.
 func matchesState(a *adminv1.Account, state string) bool {
 	health := accounthealth.Of(a)
 	switch {
@@ -166,7 +169,7 @@ func matchesSearch(a *adminv1.Account, words []string) bool {
 	fields := slices.Concat([]string{a.GetName(), string(accounthealth.Of(a)), connection, a.GetState(), a.GetAgent(),
 		a.GetServerVersion(), problemSummary(a)}, a.GetBridges(), labelPairs(a.GetLabels()))
 	if a.GetFreeze() != nil {
-		fields = append(fields, string(accounthealth.Frozen)) // A more severe health value hides the freeze.
+		fields = append(fields, string(accounthealth.Frozen)) // The health may not show the freeze.
 	}
 	row := strings.ToLower(strings.Join(fields, "\n"))
 	return !slices.ContainsFunc(words, func(w string) bool {
@@ -222,7 +225,7 @@ func compareVersions(a, b string) int {
 	return cmp.Or(slices.Compare(numbers(a), numbers(b)), strings.Compare(a, b))
 }
 
-// syncedKinds returns how many of an account's kinds are synced, as "N of M".
+// formatSyncedKinds returns how many of an account's kinds are synced, as "N of M".
 func formatSyncedKinds(a *adminv1.Account) string {
 	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
 		return fmt.Sprintf("%d of %d", len(a.GetKindsLive()), n)

@@ -19,19 +19,19 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// action is a change that a user can make to an account.
+// accountAction is a change that a user can make to an account.
 type accountAction struct {
 	Verb, Label string
 	// Effect describes the action on the confirmation page. SuccessMessage is shown afterward and may contain a %d.
 	Effect, SuccessMessage string
 	// Danger marks a destructive action.
 	Danger bool
-	// states are the account states in which the action applies; empty means all. dynamicOnly restricts the action to
-	// dynamic accounts.
+	// allowedStates are the account states in which the action is available. An empty list allows all states.
+	// dynamicOnly restricts the action to dynamic accounts.
 	allowedStates []string
 	dynamicOnly   bool
-	// question is the format of the confirmation prompt, with a %s for the account name. It defaults to the label and
-	// the name.
+	// promptFormat is the format of the confirmation prompt, with a %s for the account name. If it is empty, the prompt
+	// is the label followed by the account name.
 	promptFormat string
 	run          func(ctx context.Context, api adminv1connect.AdminServiceClient, account string) (n int, err error)
 }
@@ -42,7 +42,7 @@ const resyncTimeout = 20 * time.Second
 // servedStates are the states in which an account receives operations.
 var servedStates = []string{"connected", "paused", "stale"}
 
-// actions lists the actions in button order. The verbs match the CLI.
+// accountActions lists the actions in the order of their buttons. The verbs match the CLI.
 var accountActions = []accountAction{
 	{
 		Verb: "resync", Label: "Resync", allowedStates: []string{"connected"},
@@ -204,7 +204,7 @@ func availableActions(user identity.Identity, p *accountPage) (list []accountAct
 		case !user.CanManage(p.GetName()), p.GetState() == "refused",
 			len(act.allowedStates) > 0 && !slices.Contains(act.allowedStates, p.GetState()),
 			act.dynamicOnly && p.Dynamic == nil,
-			act.Verb == "remove" && p.Dynamic != nil, // Bridges would restore it; use "delete".
+			act.Verb == "remove" && p.Dynamic != nil, // Bridges would add a dynamic account again; it needs "delete".
 			act.Verb == p.Mode,
 			act.Verb == "default" && p.ModePattern != p.GetName():
 		default:
@@ -268,8 +268,8 @@ func (c *Console) handleAction(req *pageRequest) error {
 	return nil
 }
 
-// successNotice returns the success message for the action in the query string. The query only selects a predefined
-// message, because anyone can craft a URL.
+// successNotice returns the success message for the action that the query string names. Anyone can craft a URL, so the
+// query string only selects a predefined message and cannot supply its text.
 func successNotice(req *pageRequest, account string) string {
 	query := req.URL.Query()
 	i := slices.IndexFunc(accountActions, func(a accountAction) bool { return a.Verb == query.Get("done") })

@@ -43,10 +43,11 @@ type applicationPage struct {
 	Truncated bool
 }
 
-// cachedAccount holds an application's resources in one account.
+// applicationAccount holds an application's cached resources in one account.
 type applicationAccount struct {
 	Name string
-	// AgentAccount is the account if agents serve it, or nil if Clouddriver polls it.
+	// AgentAccount is the status of the account if agents serve it. It is nil if Clouddriver's built-in provider serves
+	// the account.
 	AgentAccount *adminv1.Account
 	Clusters     []spinnakerCluster
 	// Others are load balancers and security groups.
@@ -56,7 +57,7 @@ type applicationAccount struct {
 // IsDisconnected reports whether the account's agent is disconnected, in which case the data is stale.
 func (a applicationAccount) IsDisconnected() bool { return a.AgentAccount.GetState() == "stale" }
 
-// cluster is a Spinnaker cluster: a Deployment or other workload with its server groups.
+// spinnakerCluster is a cluster in Spinnaker's sense: a Deployment or other workload with its server groups.
 type spinnakerCluster struct {
 	*adminv1.CachedObject
 
@@ -81,7 +82,7 @@ func (c *Console) handleApplication(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	// The cached resources can be shown even if listing the accounts fails.
+	// Ignore the error, because the page can show the cached resources without the status of their accounts.
 	agentAccounts, _ := c.listAccounts(req.Context(), true)
 	p := applicationPage{Name: name, Truncated: r.Msg.GetMore()}
 	for _, o := range r.Msg.GetObjects() {

@@ -26,12 +26,13 @@ type chart struct {
 
 type chartLine struct{ Name, Path string }
 
-// bar is the geometry of one minute's bar. FailedY and FailedHeight mark the failed operations.
+// chartBar is the geometry of the bar for one minute. FailedY and FailedHeight are the part of the bar that represents
+// failed operations.
 type chartBar struct{ X, Width, Y, Height, FailedY, FailedHeight string }
 
 func formatCoord(v float64) string { return fmt.Sprintf("%.1f", v) }
 
-// roundUp returns a round number that is at least v.
+// roundUpAxisMax returns the maximum of a y-axis that must include v. The result is 1, 2 or 5 times a power of ten.
 func roundUpAxisMax(v float64) float64 {
 	if v <= 1 {
 		return 1
@@ -100,7 +101,7 @@ func operationsChart(minutes []*adminv1.Minute) chart {
 		top, total, failed = max(top, m.GetOperations()), total+m.GetOperations(), failed+m.GetFailed()
 	}
 	if n := len(minutes); n > 1 {
-		c.Value = formatNumber(minutes[n-2].GetOperations()) // The last minute is incomplete.
+		c.Value = formatNumber(minutes[n-2].GetOperations()) // Skip the current minute, which is incomplete.
 	}
 	c.Note = pluralize(total, "operation") + " in the last hour, " + formatNumber(failed) + " failed"
 	c.Summary = c.Note + "."

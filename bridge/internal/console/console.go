@@ -3,11 +3,11 @@
 // Invariants:
 //   - The console has no data of its own. It reads and changes everything through its bridge's admin API as the
 //     logged-in user, so the API's roles, errors and audit log apply.
-//   - There is no server-side session state. A session is an encrypted cookie that is valid on every bridge with the
-//     key.
+//   - There is no server-side session state. A session is an encrypted cookie, which is valid on every bridge that has
+//     the encryption key.
 //   - Pages work without JavaScript. The script only refreshes them, row by row.
-//   - Text from agents, clusters and users is always escaped. Templates accept markup from Go only from formatProse and
-//     formatTime.
+//   - Text from agents, clusters and users is always escaped. Only formatMessageHTML and formatTime pass unescaped HTML
+//     to templates.
 package console
 
 import (
@@ -158,8 +158,9 @@ func (c *Console) withSecurityHeaders(next http.Handler) http.Handler {
 	})
 }
 
-// drainingBody is a size-limited request body that discards the excess. Browsers read the response only after they have
-// sent the whole request.
+// drainingBody is a request body with a size limit. If the body exceeds the limit, drainingBody reads and discards the
+// rest. This lets the browser show the error, because browsers read the response only after they have sent the whole
+// request.
 type drainingBody struct {
 	io.ReadCloser
 
@@ -169,7 +170,7 @@ type drainingBody struct {
 func (f *drainingBody) Read(p []byte) (int, error) {
 	n, err := f.ReadCloser.Read(p)
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		// For even larger bodies, the browser reports a broken connection.
+		// Discard at most limits.RequestBytes. If the body is even larger, the browser reports a broken connection.
 		_, _ = io.CopyN(io.Discard, f.originalBody, limits.RequestBytes)
 	}
 	return n, err

@@ -19,7 +19,7 @@ import (
 const (
 	// sectionTimeout is how long a page waits for its optional sections.
 	sectionTimeout = 4 * time.Second
-	// maxCards is the maximum number of account cards on the home page.
+	// maxAccountCards is the maximum number of account cards on the home page.
 	maxAccountCards = 12
 )
 
@@ -64,7 +64,7 @@ func barSegments(states []healthCount) (list []barSegment) {
 		total += s.Count
 	}
 	for _, s := range states {
-		// The minimum width keeps one account in 5,000 visible.
+		// Use a minimum width, so that a segment stays visible even if it represents one account out of 5,000.
 		width := max(1000*float64(s.Count)/float64(total), 4)
 		list = append(list, barSegment{s.Tone, formatCoord(x), formatCoord(width)})
 		x += width

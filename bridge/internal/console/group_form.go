@@ -18,7 +18,7 @@ import (
 
 // groupFormPage is the template data for the form that creates or edits a stored group.
 type groupFormPage struct {
-	// Form has the text of each input, by the key of its field in groupspec.Definition.
+	// Form holds the text of each input. Its keys are the keys of groupspec.Definition.Fields.
 	Form map[string]string
 	// Exists is true if the form edits an existing group.
 	Exists  bool
@@ -105,7 +105,8 @@ func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage)
 func (c *Console) handleSetGroup(req *pageRequest) error {
 	d, p := parseGroupForm(req)
 	if !p.Exists {
-		// SetGroup would replace an existing group, and so change the targets of the pipelines that use it.
+		// Reject a name that is already in use. SetGroup would replace the existing group, which would change the
+		// clusters that its pipelines deploy to.
 		r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
 			p.Problem = errorMessage(err)
@@ -122,7 +123,8 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	}
 	request, err := d.SetRequest()
 	if err == nil {
-		// The audit log records the definition, so omit the empty account list like all other empty inputs.
+		// Remove an empty account list from the definition. The audit log records the definition, and other empty
+		// inputs are already omitted.
 		request.Definition = strings.Replace(request.GetDefinition(), `,"accounts":[]`, "", 1)
 		_, err = c.api.SetGroup(req.Context(), connect.NewRequest(request))
 	}

@@ -33,12 +33,14 @@ type groupPage struct {
 	*adminv1.Group
 
 	Members []groupMember
-	// Sync is the drift that was found, or nil if no check ran. Synced is true for a sync and false for a dry run.
+	// Sync is the result of the drift check or sync, or nil if neither ran. Synced is true after a sync and false after
+	// a drift check.
 	Sync   *adminv1.SyncGroupResponse
 	Synced bool
 	// DriftedCount is the number of accounts in Sync that had drift.
 	DriftedCount int
-	// CanEdit is true if the user is allowed to sync the group, and to edit it if it was created at run time.
+	// CanEdit is true if the user is allowed to sync and edit groups. Only a group that was created at run time can be
+	// edited.
 	CanEdit bool
 }
 
@@ -59,8 +61,8 @@ func (c *Console) handleSync(req *pageRequest) error       { return c.syncGroup(
 func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
 	ctx := req.Context()
 	if !dryRun {
-		// A sync can take longer than a browser or a proxy waits, so cancel it only when the user's token is no longer
-		// valid.
+		// Detach the sync from the HTTP request, because a sync can outlast the timeout of a browser or proxy. The new
+		// context is canceled when the user's token is no longer valid.
 		var cancel func()
 		ctx, cancel = c.backend.RequestContext(req.WithContext(context.WithoutCancel(ctx)), req.user)
 		defer cancel()
@@ -100,14 +102,15 @@ func (c *Console) renderGroup(req *pageRequest, sync *adminv1.SyncGroupResponse,
 	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", req.PathValue("name")))
 }
 
-// lastRolloutMembers returns the members of a group's newest rollout by account, or nil if the rollout is unknown.
+// lastRolloutMembers returns the members of a group's newest rollout, keyed by account name. It returns nil if the
+// group has no rollout or the rollout cannot be read.
 func (c *Console) lastRolloutMembers(ctx context.Context, g *adminv1.Group) map[string]*adminv1.Rollout_Member {
 	if g.GetLast() == nil {
 		return nil
 	}
 	r, err := c.api.ListRollouts(ctx, connect.NewRequest(&adminv1.ListRolloutsRequest{Group: g.GetName(), Limit: 1}))
 	if err != nil || len(r.Msg.GetRollouts()) == 0 {
-		return nil // The rest of the page does not need the database.
+		return nil // Ignore the error: the rest of the page works without the database.
 	}
 	last, members := r.Msg.GetRollouts()[0], map[string]*adminv1.Rollout_Member{}
 	for _, wave := range append(last.GetWaves(), &adminv1.Rollout_Wave{Members: last.GetWithoutWave()}) {

@@ -27,13 +27,14 @@ type joinForm struct {
 
 	// Problem is why the form was rejected, and Field is the field that caused it.
 	Problem, Field string
-	// Conflict describes the existing account or group with the same name, which the user must confirm.
+	// Conflict describes an existing account or group that has the same name. The user must confirm the name to
+	// continue.
 	Conflict string
 	// Defaults has the bridge's settings for the fields that are left empty.
 	Defaults *adminv1.GetStatusResponse
 }
 
-// option is one choice of a form field.
+// formOption is one choice of a form field.
 type formOption struct{ Value, Description string }
 
 // manifestMethod is the install method that applies a plain manifest.
@@ -92,7 +93,8 @@ func parsePermissions(readField, writeField string) (read, write []string, err e
 	return read, write, err
 }
 
-// parseRoles reads comma-separated values as the CLI does. A role can contain spaces, and commas if it is quoted.
+// parseRoles parses a comma-separated list of roles in the same way as the CLI. A role can contain spaces. A quoted
+// role can also contain commas.
 func parseRoles(field, text string) ([]string, error) {
 	reader := csv.NewReader(strings.NewReader(text))
 	reader.TrimLeadingSpace, reader.FieldsPerRecord = true, -1
@@ -187,7 +189,8 @@ func (c *Console) handleJoin(req *pageRequest) error {
 	if err != nil {
 		return reject(err)
 	}
-	// The confirmation carries the name, so that it does not apply after the user has changed the name.
+	// The "confirmed" field holds the account name that the user confirmed. If the user then changes the name, the
+	// confirmation no longer applies.
 	if plan.Conflict != "" && field("confirmed") != f.Account {
 		f.Field, f.Conflict = "account", plan.Conflict
 		return c.renderJoinForm(req, http.StatusConflict, f)

@@ -35,7 +35,8 @@ type kubeconfigSummary struct {
 	EncryptedDefinition string
 }
 
-// definitionSecretName is the name under which account definitions in a page are encrypted.
+// definitionSecretName is the name argument of Encrypt and Decrypt for an account definition that is embedded in a
+// page.
 const definitionSecretName = "console definition"
 
 func (c *Console) handleKubeconfigForm(req *pageRequest) error {

@@ -94,7 +94,8 @@ var auditActionLabels = map[string]string{
 	"token.revoke":         "Revoke token",
 }
 
-// auditAction returns the display text for an action in the audit log. The entry's target follows the text.
+// auditActionLabel returns the display text for an action in the audit log. The page prints the target of the action
+// after this text.
 func auditActionLabel(action string) string { return cmp.Or(auditActionLabels[action], action) }
 
 var sourceLabels = map[string]string{
@@ -116,12 +117,13 @@ const adminTokenUser = "admin.tokenFile"
 // userLabel returns the display text for the user who made a change.
 func userLabel(name string) string { return strings.Replace(name, adminTokenUser, "admin token", 1) }
 
-// userLabelsIn applies userLabel to phrases such as "frozen by USER". It keeps other mentions of the setting.
+// replaceUserLabels replaces "by admin.tokenFile" with "by admin token", as in the phrase "frozen by USER". It leaves
+// other mentions of the admin.tokenFile setting unchanged.
 func replaceUserLabels(text string) string {
 	return strings.ReplaceAll(text, "by "+adminTokenUser, "by "+userLabel(adminTokenUser))
 }
 
-// plainError removes the API's status code from an error message.
+// stripStatusCode removes the API's status code from an error message.
 func stripStatusCode(message string) string {
 	var code connect.Code
 	if prefix, rest, found := strings.Cut(message, ": "); found && code.UnmarshalText([]byte(prefix)) == nil {
@@ -130,7 +132,7 @@ func stripStatusCode(message string) string {
 	return message
 }
 
-// healthTone returns the color of a health value. Only accounts that need attention are red.
+// healthColor returns the CSS class that colors a health value. Only accounts that need attention are red.
 func healthColor(h accounthealth.Health) string {
 	switch {
 	case h.NeedsAttention():
@@ -175,7 +177,8 @@ func labelPairs(labels map[string]string) []string {
 	return pairs
 }
 
-// podStatus returns a pod's phase, and whether a running pod is not ready.
+// podStatus returns the display text for a pod's phase. For a running pod that is not ready, it returns "Running, not
+// ready".
 func podStatus(pod *adminv1.CachedObject) string {
 	if pod.GetPhase() == "Running" && pod.GetReady() == 0 {
 		return "Running, not ready"
@@ -183,7 +186,8 @@ func podStatus(pod *adminv1.CachedObject) string {
 	return cmp.Or(pod.GetPhase(), "Unknown")
 }
 
-// podTone returns the color of a pod. A crash-looping pod is in the Running phase, so the phase alone is not enough.
+// podColor returns the CSS class that colors a pod. It checks readiness first, because a crash-looping pod is also in
+// the Running phase.
 func podColor(pod *adminv1.CachedObject) string {
 	switch {
 	case pod.GetReady() > 0:

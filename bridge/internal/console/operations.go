@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// maxOperations is the most operations that the API returns in one call.
+// maxOperations is the maximum number of operations that the API returns in one call.
 const maxOperations = 1000
 
 // operationOutcomes lists all outcomes of an operation.
@@ -67,10 +67,10 @@ type operationPage struct {
 	Hops []timelineStage
 }
 
-// hop is one stage in an operation's timeline.
+// timelineStage is one stage in an operation's timeline.
 type timelineStage struct {
 	Name, Duration, Offset string
-	// X and Width position the hop in a graph that is 1,000 units wide.
+	// X and Width position the stage in a graph that is 1,000 units wide.
 	X, Width string
 	// IsWait is true if the operation was waiting or in transit instead of running.
 	IsWait bool
@@ -91,7 +91,7 @@ func (c *Console) handleOperation(req *pageRequest) error {
 			Body: operationPage{o, operationTimeline(o)}})
 }
 
-// operationHops returns the timeline of an operation. It omits hops whose timestamps are missing.
+// operationTimeline returns the stages of an operation. It omits stages whose timestamps are missing.
 func operationTimeline(o *adminv1.Operation) (hops []timelineStage) {
 	start := o.GetReceived().AsTime()
 	total := time.Duration(1)

@@ -17,7 +17,7 @@ import (
 const (
 	// sessionTTL is how long a login lasts.
 	sessionTTL = 12 * time.Hour
-	// sessionSecretName is the name under which sessions are encrypted.
+	// sessionSecretName is the name argument of Encrypt and Decrypt for session cookies.
 	sessionSecretName = "console session"
 	// maxCookieBytes is the largest cookie value that browsers accept, allowing for the cookie's name.
 	maxCookieBytes = 3900
@@ -28,9 +28,9 @@ type session struct {
 	ExpiresAt time.Time `json:"ends"`
 	// Token is the user token. It is verified on every request, so revocation takes effect.
 	Token string `json:"token,omitempty"`
-	// Without Token, these fields hold the identity that the bridge verified at login. The admin token cannot be used
-	// instead, because other bridges and later containers of the same pod do not have it. An identity provider's token
-	// is too long for a cookie.
+	// Name, Role and Patterns hold the identity that the bridge verified at login. They are set instead of Token for
+	// two kinds of token. The admin token is not stored, because other bridges and restarted containers do not have the
+	// same token. An identity provider's token is not stored, because it is too long for a cookie.
 	Name     string        `json:"name,omitempty"`
 	Role     identity.Role `json:"role,omitempty"`
 	Patterns []string      `json:"patterns,omitempty"`

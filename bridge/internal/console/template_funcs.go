@@ -65,8 +65,8 @@ func navTabs(user identity.Identity) []navTab {
 	return list
 }
 
-// formatTime returns a time element, which the script displays in the user's time zone. Without JavaScript, the element
-// shows a relative time or UTC.
+// formatTime returns an HTML time element, which console.js displays in the user's time zone. Without JavaScript, the
+// element shows a relative time or the time in UTC.
 func formatTime(value any, style string) template.HTML {
 	var t time.Time
 	switch v := value.(type) {
@@ -92,7 +92,7 @@ func formatTime(value any, style string) template.HTML {
 // commandPattern matches a quoted CLI command in a message.
 var commandPattern = regexp.MustCompile(`"(fairlead(?:-bridge|-agent)? [^"]+)"`)
 
-// formatProse escapes text as HTML and wraps CLI commands in code elements.
+// formatMessageHTML escapes text as HTML and wraps CLI commands in code elements.
 func formatMessageHTML(text string) template.HTML {
 	text = replaceUserLabels(text)
 	var out strings.Builder
@@ -106,7 +106,7 @@ func formatMessageHTML(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
-// outcomeTone returns the color of an operation's outcome.
+// outcomeColor returns the CSS class that colors an operation's outcome.
 func outcomeColor(outcome string) string {
 	switch outcome {
 	case "succeeded":

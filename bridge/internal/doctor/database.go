@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// packetOverheadBytes is the space that a statement needs in addition to the largest row body, for other rows and the
-// SQL text.
+// packetOverheadBytes is how much larger than the largest row body an SQL statement can be. The extra space holds the
+// other rows and the SQL text.
 const packetOverheadBytes = 1 << 20
 
 func databaseChecks() []check {
@@ -118,8 +118,8 @@ func databaseChecks() []check {
 	}
 }
 
-// afterMigrationPrefix begins the advice to disable the Armory Scale Agent plugin. Disabling it earlier would remove
-// its dynamic accounts.
+// afterMigrationAdvice is the beginning of every fix that disables the Armory Scale Agent plugin. It asks the user to
+// migrate first, because disabling the plugin earlier would remove the plugin's dynamic accounts.
 const afterMigrationAdvice = "after the Armory accounts are prepared and Fairlead agents are running (see docs/migrate-from-armory.md), "
 
 // isArmoryActive reports whether the Armory Scale Agent plugin serves Spinnaker while the Fairlead plugin is inactive,
@@ -163,8 +163,8 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	}
 }
 
-// MaxBacklog is the longest that a change may wait for the database before the check fails. It matches the
-// FairleadCacheBehind alert.
+// MaxBacklog is the maximum cache lag: how long a change may wait to be written to the database before the check fails.
+// It matches the threshold of the FairleadCacheBehind alert.
 const MaxBacklog = 30 * time.Second
 
 func checkCacheLag(_ context.Context, env *checkInput) []Finding {
@@ -177,8 +177,8 @@ func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 			"see docs/runbooks/FairleadCacheBehind.md")
 }
 
-// maxClockSkew is the largest tolerated difference between clocks. Certificates are backdated by five minutes, and
-// histories are sorted by the second.
+// maxClockSkew is the largest tolerated difference between two clocks. Certificates tolerate more, because they are
+// backdated by five minutes, but history entries are sorted by the second.
 const maxClockSkew = 5 * time.Second
 
 func checkClocks(_ context.Context, env *checkInput) (findings []Finding) {

@@ -1,9 +1,9 @@
 // Package doctor diagnoses common installation problems. Each finding states what is wrong, why it matters and how to
 // fix it.
 //
-// Each check inspects one part of a Target and is skipped if that part is missing. The same checks therefore run inside
-// a bridge, which has session data, and in the CLI for a bridge that does not start, where only the configuration is
-// available. Checks change nothing.
+// Each check inspects one part of a Target and is skipped if that part is missing. This lets the same checks run in two
+// places. A running bridge provides a Target that includes session data. For a bridge that does not start, the CLI
+// provides a Target from the configuration alone. Checks change nothing.
 package doctor
 
 import (
@@ -39,14 +39,14 @@ type Finding struct {
 	Text, Fix string
 }
 
-// Target is the installation to check. Checks of nil fields are skipped.
+// Target is the installation to check. If a field is nil, the checks that need the field are skipped.
 type Target struct {
 	Config *config.Config
 	// Database is the configured database.
 	Database Database
 	// DatabaseAddress identifies the database in messages.
 	DatabaseAddress string
-	// Backlog is how long the oldest change has waited for the database.
+	// Backlog is the cache lag: how long the oldest unwritten change has waited for the database.
 	Backlog *time.Duration
 	// Version is the bridge's version.
 	Version string
@@ -64,7 +64,7 @@ type Target struct {
 	Certificates []Certificate
 	// Profiles are Clouddriver's configuration files.
 	Profiles []Profile
-	// AccountsHeader is nil if the accounts are unknown.
+	// AccountsHeader is the size of the X-SPINNAKER-ACCOUNTS header. It is nil if the accounts are unknown.
 	AccountsHeader *AccountsHeader
 	// Dial is the agent endpoint to test.
 	Dial *Endpoint
@@ -80,7 +80,7 @@ type Database interface {
 
 // Plugin is the connection status of the Clouddriver plugin, as seen by one bridge.
 type Plugin struct {
-	// Version is the version of the last caller, or "" if the caller did not report one.
+	// Version is the version of the plugin that called most recently, or "" if that plugin did not report a version.
 	Version string
 	// Connected is true while a call is in progress. A running plugin always has a call open.
 	Connected bool
@@ -125,7 +125,7 @@ type check struct {
 	run        func(context.Context, *checkInput) []Finding
 }
 
-// checkEnv is a Target together with the data that several checks share.
+// checkInput is the input of every check: a Target and the database diagnostics that several checks share.
 type checkInput struct {
 	*Target
 

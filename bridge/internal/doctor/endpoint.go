@@ -16,7 +16,7 @@ import (
 type Endpoint struct {
 	Address string
 	// Pin is the fingerprint of the CA that signs the endpoint's certificate. It is empty if a proxy terminates TLS or
-	// the CA is unknown; only the TCP connection is tested then.
+	// the CA is unknown. Without a pin, the check tests only the TCP connection.
 	Pin string
 }
 
@@ -47,7 +47,8 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	var chain []*x509.Certificate
 	protocol := ""
 	tlsConn := tls.Client(conn, &tls.Config{
-		// The pin is verified instead, as an agent does, and no data is sent on this connection.
+		// Skip the standard verification, because the code below verifies the CA pin, as an agent does. No data is sent
+		// on this connection.
 		InsecureSkipVerify: true,
 		MinVersion:         tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -55,9 +56,10 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 			return nil
 		},
 	})
-	// A server that requires a client certificate may fail the handshake, but only its certificate chain is needed.
+	// The check needs only the server's certificate chain. A handshake error is ignored if the chain was received,
+	// because the server may require a client certificate.
 	err = tlsConn.HandshakeContext(ctx)
-	if len(chain) > 0 && protocol == "http/1.1" { // The admin API has the same certificate but uses HTTP/1.1.
+	if len(chain) > 0 && protocol == "http/1.1" { // Detect the admin port, which has the same certificate.
 		err, chain = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
 	}
 	if len(chain) == 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// pluginConnectTimeout is how long Clouddriver may take to start or restart.
+// pluginConnectTimeout is how long the plugin may be disconnected before the check reports an error. It allows
+// Clouddriver to start or restart.
 const pluginConnectTimeout = 3 * time.Minute
 
 func fleetChecks() []check {
@@ -98,7 +99,8 @@ func fleetChecks() []check {
 	}
 }
 
-// checkUnservedAccounts reports only a warning, because in a large fleet some agent is always restarting.
+// checkUnservedAccounts reports the accounts that no agent serves. The finding is only a warning, because in a large
+// fleet some agent is always restarting.
 func checkUnservedAccounts(env *checkInput) []Finding {
 	if len(env.Unserved) == 0 {
 		return nil
@@ -117,7 +119,7 @@ func isReleaseVersion(text string) bool {
 	return err == nil
 }
 
-// maxListed is the maximum number of agents or accounts that a check lists by name.
+// maxListedNames is the maximum number of agents or accounts that a check lists by name.
 const maxListedNames = 10
 
 func checkAgentVersions(_ context.Context, env *checkInput) (findings []Finding) {

@@ -12,8 +12,9 @@ type Groups struct {
 	RolloutsErr error
 }
 
-// groupChecks returns checks that report only warnings. An error would fail the scripts that check an installation,
-// although a failed deploy or an empty group does not mean that the installation is broken.
+// groupChecks returns the checks for groups and rollouts. These checks report only warnings, because a failed
+// deployment or an empty group does not mean that the installation is broken. An error would fail the scripts that
+// check an installation.
 func groupChecks() []check {
 	groupsSkipReason := func(env *checkInput) string {
 		if env.Groups == nil {

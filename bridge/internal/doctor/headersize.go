@@ -14,15 +14,16 @@ import (
 const (
 	// defaultHeaderLimit is Spring Boot's default. No Spinnaker service raises it.
 	defaultHeaderLimit = 8 << 10
-	// otherHeaderBytes allows for the request line and the other headers. They take about 650 bytes in a request from
-	// Gate, and Orca adds headers that identify the execution.
+	// otherHeaderBytes is the space reserved for the request line and all other headers. They take about 650 bytes in a
+	// request from Gate, and Orca adds headers that identify the execution.
 	otherHeaderBytes = 1024
-	// headerWarningPercent is the usage of the limit at which the check warns.
+	// headerWarningPercent is the header size at which the check warns, as a percentage of the limit.
 	headerWarningPercent = 75
 	// recommendedHeaderLimit is the limit that "fairlead install" sets.
 	recommendedHeaderLimit = 256 << 10
 
-	// Spring Boot 3 (Spinnaker 2025.4) renamed the setting.
+	// headerSetting is the name of the limit in Spring Boot 3 (Spinnaker 2025.4). legacyHeaderSetting is its name in
+	// earlier versions.
 	headerSetting       = "server.max-http-request-header-size"
 	legacyHeaderSetting = "server.max-http-header-size"
 )
@@ -35,12 +36,12 @@ type AccountsHeader struct {
 	LimitBytes int
 }
 
-// NewAccountsHeader returns the header for the named accounts and those in profiles. Its limit is unknown.
+// NewAccountsHeader returns the header for the named accounts and the accounts in profiles. It leaves LimitBytes at 0.
 func NewAccountsHeader(names []string, profiles []Profile) *AccountsHeader {
 	names = slices.Clone(names)
 	for _, profile := range profiles {
 		for path, name := range profile.values {
-			// Artifact accounts are not in the header.
+			// Count only cloud provider accounts, because artifact accounts are not in the header.
 			if providerAccountNamePattern.MatchString(path) {
 				names = append(names, name)
 			}
@@ -64,7 +65,7 @@ func (h *AccountsHeader) describeSize() string {
 		h.requestBytes())
 }
 
-// fix recommends a limit that leaves room for growth.
+// recommendedFix returns the advice to raise the limit. The recommended limit is high enough for more accounts.
 func (h *AccountsHeader) recommendedFix() string {
 	limit := recommendedHeaderLimit
 	for h.isNearLimit(limit) {
@@ -75,7 +76,7 @@ func (h *AccountsHeader) recommendedFix() string {
 		headerSetting, legacyHeaderSetting, limit>>10, recommendedHeaderLimit>>10)
 }
 
-// compare checks the header against a known limit. source states where the limit comes from.
+// checkAgainstLimit checks the header size against a known limit. source describes where the limit comes from.
 func (h *AccountsHeader) checkAgainstLimit(limit int, source string) []Finding {
 	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.describeSize(), limit, source)
 	switch {
@@ -87,7 +88,8 @@ func (h *AccountsHeader) checkAgainstLimit(limit int, source string) []Finding {
 	return []Finding{{Level: OK, Text: text}}
 }
 
-// unknownLimitFindings warns if the default limit would be too low, and otherwise skips the check.
+// unknownLimitFindings returns the findings for an unknown limit. It returns a warning if the header is near or above
+// the default limit. Otherwise, it reports the check as skipped.
 func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	text := "Clouddriver's header limit is unknown: " + reason
 	if !h.isNearLimit(defaultHeaderLimit) {

@@ -77,7 +77,7 @@ func (env *checkInput) mergedProfile() Profile {
 
 func (p Profile) get(path string) string { return p.values[normalizeKey(path)] }
 
-// items returns the values of a list, which may be a YAML sequence or a comma-separated string.
+// getList returns the values of a list, which may be a YAML sequence or a comma-separated string.
 func (p Profile) getList(path string) (all []string) {
 	for i := 0; ; i++ {
 		value, ok := p.values[fmt.Sprintf("%s[%d]", normalizeKey(path), i)]
@@ -142,7 +142,8 @@ func spinnakerChecks() []check {
 	}
 }
 
-// fiatSkipReason returns why the Fiat check does not apply to a bridge without fiat.url, or "" if it applies.
+// fiatSkipReason returns why the Fiat check is skipped, or "" if the check should run. The check runs if the bridge
+// sets fiat.url or the profiles enable Fiat.
 func fiatSkipReason(env *checkInput) string {
 	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
 	case env.Config.Fiat.URL != "" || isTrue(enabled):
@@ -155,8 +156,8 @@ func fiatSkipReason(env *checkInput) string {
 	}
 }
 
-// checkFiatNotification warns if Clouddriver uses Fiat but fiat.url is not set. See FiatClientConfigurationProperties
-// (services.fiat).
+// checkFiatNotification warns if Clouddriver uses Fiat but the bridge does not set fiat.url. Spinnaker defines the
+// services.fiat settings in the class FiatClientConfigurationProperties.
 func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
 	if env.Config.Fiat.URL != "" {
@@ -273,8 +274,9 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	if len(unset) == 0 {
 		return nil
 	}
-	// Both conditions of KubernetesAccountDefinitionSourceConfiguration default to true (matchIfMissing) in 2026.3 and
-	// later, and to false in earlier releases.
+	// Report only a warning, because the default of both settings depends on the Clouddriver version. They default to
+	// true in 2026.3 and later, and to false in earlier releases. See matchIfMissing in
+	// KubernetesAccountDefinitionSourceConfiguration.
 	return warningFinding(
 		fmt.Sprintf(
 			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
@@ -288,8 +290,8 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 
 const accountStorageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
 
-// checkNameLengths checks that Clouddriver uses the limits that proto/cats assumes: the SqlConstraints for MySQL (1.28
-// to 2026.3).
+// checkNameLengths checks that Clouddriver uses the name length limits that proto/cats assumes. These are the MySQL
+// defaults in Clouddriver's SqlConstraints class, from 1.28 to 2026.3.
 func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	for _, limit := range []struct{ path, stock string }{
@@ -313,14 +315,14 @@ func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 	return findings
 }
 
-// unknownOutcomeMessages are fragments of bridge and network errors after which a change may or may not have been
-// applied.
+// unknownOutcomeMessages are fragments of bridge and network error messages. After such an error, it is unknown whether
+// the change was applied.
 var unknownOutcomeMessages = []string{
 	"outcome unknown",
 	"no result from account",
 	"the cluster may have been changed",
 	"check the resource before you retry",
-	// The wording of release 0.2.0, which may still be in profiles and in errors from older bridges.
+	// The next three messages are from release 0.2.0. Profiles and errors from older bridges may still contain them.
 	"it may have changed the cluster",
 	"what became of the operation is not known",
 	"look at the object before you try again",

@@ -83,8 +83,8 @@ ACCOUNT is a name or a pattern, in which * matches any characters.`,
 	}
 }
 
-// forEachAccount calls fn for each account in args and stops at the first error. Patterns match only accounts in one of
-// the states.
+// forEachAccount calls fn for each account name in args, and stops at the first error. An argument can also be a
+// pattern. A pattern matches only the accounts whose state is listed in states.
 func forEachAccount(ctx context.Context, client adminv1connect.AdminServiceClient, args, states []string,
 	fn func(name string) error) error {
 	names := slices.Clone(args)

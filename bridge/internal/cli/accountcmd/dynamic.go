@@ -151,7 +151,8 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 	if f.definitionsFile != "" {
 		return readDefinitions(f.definitionsFile)
 	}
-	// The new definition replaces the stored one, so start from the stored one to keep the other settings.
+	// PutDynamicAccounts replaces the whole stored definition. Start from the stored definition, so that the settings
+	// without a flag keep their values.
 	definition := map[string]any{}
 	existing, err := client.ListDynamicAccounts(ctx,
 		connect.NewRequest(&adminv1.ListDynamicAccountsRequest{Names: args}))
@@ -192,7 +193,7 @@ func (f *addFlags) buildDefinitions(ctx context.Context, client adminv1connect.A
 	return []string{string(text)}, err
 }
 
-// maxWait is the longest wait that a bridge accepts.
+// maxWaitTimeout is the largest value of --wait that a bridge accepts.
 const maxWaitTimeout = 2 * time.Minute
 
 func validateWaitTimeout(d time.Duration) error {
@@ -244,7 +245,7 @@ func printDynamicAccounts(w io.Writer, accounts []*adminv1.DynamicAccount, now t
 	}
 }
 
-// printScans prints the results of the bridges' scans of Clouddriver's accounts.
+// printScanResults prints what the bridges found when they scanned Clouddriver for accounts to adopt.
 func printScanResults(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*adminv1.DynamicAccount, now time.Time) {
 	for _, f := range scans {
 		if f.GetProblem() != "" {
@@ -265,7 +266,8 @@ func printScanResults(w io.Writer, scans []*adminv1.FoundAccounts, accounts []*a
 	}
 }
 
-// changeCommand completes c, which has the help text, as the command that requests a change to dynamic accounts.
+// dynamicChangeCommand returns the command that applies a change, such as "activate", to dynamic accounts. The caller
+// sets the help text in c, and dynamicChangeCommand adds the usage line, flags and handler.
 func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *cobra.Command {
 	request := adminv1.ChangeDynamicAccountsRequest{Change: change}
 	var yes bool
@@ -291,7 +293,7 @@ func dynamicChangeCommand(o *cmdutil.Options, change string, c *cobra.Command) *
 		}
 		return err
 	}
-	if change != "seal" && change != "unseal" { // These two changes are synchronous.
+	if change != "seal" && change != "unseal" { // These two changes are synchronous, so they need no --wait.
 		c.Flags().BoolVar(&request.DryRun, "dry-run", false, "show what would happen without changing anything")
 		c.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the change to complete")
 	}
@@ -313,8 +315,8 @@ func isUnknownAccount(r *adminv1.DynamicResult) bool { return r.GetCode() == "un
 // pendingStates are the states in which a requested change has not taken effect yet.
 var pendingStates = []string{"ORPHANED", "TO_MIGRATE", "ACTIVATING", "TO_DEACTIVATE", "DEACTIVATING", "DELETING"}
 
-// reportResults prints the result for each account, and returns an error if a change failed. If the command waited, a
-// change that is still pending counts as failed.
+// printChangeResults prints the result for each account, and returns an error if a change failed. If the command waited
+// for the changes, a change that is still pending also counts as failed.
 func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
 	waited, failed := wait > 0 && !dryRun, 0
@@ -337,7 +339,8 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 	unknown := 0
 	for _, r := range list {
 		state := r.GetAccount().GetState()
-		// An ACTIVE account with a reason is still using its previous definition.
+		// If an ACTIVE account has a reason, the update did not take effect and the account still uses its previous
+		// definition. That counts as a failure.
 		if r.GetReason() != "" || state == "FAILED" || state == "DELETE_FAILED" || waited &&
 			slices.Contains(pendingStates, state) || state == "ACTIVE" && r.GetAccount().GetReason() != "" {
 			failed++

@@ -35,7 +35,8 @@ func newAccountFilter(patterns, states []string, selector string) (*accountFilte
 	return f, nil
 }
 
-// States returns the valid values of "account list --state": the health values, then the API's states.
+// StateFilterValues returns the valid values of "account list --state". The health values come first, followed by the
+// values of the admin API's state field.
 func StateFilterValues() []string {
 	var states []string
 	for _, state := range slices.Concat(output.Names(accounthealth.All(), accounthealth.Health.String),
@@ -57,7 +58,7 @@ func (f *accountFilter) isEmpty() bool {
 
 func (f *accountFilter) matches(a *adminv1.Account) bool {
 	hasState := func(state string) bool {
-		// A frozen account can have another health that takes precedence.
+		// The health of a frozen account can be a more severe value than Frozen, so check for a freeze separately.
 		return state == a.GetState() || strings.EqualFold(state, accounthealth.Of(a).String()) ||
 			state == "frozen" && a.GetFreeze() != nil
 	}
@@ -66,7 +67,7 @@ func (f *accountFilter) matches(a *adminv1.Account) bool {
 		f.selector.Matches(labels.Set(a.GetLabels()))
 }
 
-// apply returns the accounts that match.
+// apply returns the accounts that match the filter.
 func (f *accountFilter) apply(accounts []*adminv1.Account) []*adminv1.Account {
 	return slices.DeleteFunc(slices.Clone(accounts), func(a *adminv1.Account) bool { return !f.matches(a) })
 }

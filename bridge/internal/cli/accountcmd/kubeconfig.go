@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// inlineKubeconfig returns a kubeconfig with only one context, by default the current one. Referenced files are
-// embedded, because they exist only on this machine.
+// inlineKubeconfig reads a kubeconfig file and returns a kubeconfig that contains only the named context. An empty name
+// selects the current context. The result embeds all referenced files, because those files exist only on this machine.
 func inlineKubeconfig(file, context string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

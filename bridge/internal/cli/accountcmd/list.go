@@ -55,7 +55,8 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 	if err != nil {
 		return err
 	}
-	// Bridges that report no health report no labels either, so a selector such as env!=prod would match everything.
+	// An older bridge reports neither health nor labels. Reject the selector in that case, because a selector such as
+	// env!=prod would match every account.
 	if all := response.GetAccounts(); !filter.selector.Empty() && len(all) > 0 && all[0].GetHealth() == "" {
 		return cmdutil.NewError(cmdutil.ExitUnreachable, fmt.Sprintf("%s does not report account labels; "+
 			"upgrade the bridge to use --selector", o.DescribeBridge()))
@@ -113,7 +114,7 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	lastSeen := output.FormatAgo(a.GetLastSeen(), now)
 	switch {
 	case a.GetState() == "released":
-		lastSeen = "" // The built-in provider may be serving it.
+		lastSeen = "" // The built-in provider may be serving the account.
 	case accounthealth.Connection(a) == "Connected":
 		lastSeen = "now"
 	}
@@ -131,7 +132,7 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 	return append(cells, unhealthyReason(a))
 }
 
-// accountReason returns why an account is not healthy, or "" if it is.
+// unhealthyReason returns why an account is not healthy. It returns "" for a healthy account.
 func unhealthyReason(a *adminv1.Account) string {
 	var reasons []string
 	switch state := a.GetState(); state {

@@ -92,7 +92,8 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 	return printChangeResults(o, c, response.GetResults(), f.waitTimeout, f.dryRun)
 }
 
-// resolveRemoval expands patterns and separates the accounts that agents declare from dynamic accounts.
+// resolveAccountsToRemove expands the patterns in args to account names. It returns two lists: the accounts that agents
+// declare, and the dynamic accounts.
 func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string, f removeFlags) (declared,
 	dynamic []string, _ error) {
 	stored, err := cmdutil.Call(o, c, cmdutil.API.ListDynamicAccounts, &adminv1.ListDynamicAccountsRequest{Names: args})
@@ -137,7 +138,7 @@ func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string
 	return declared, dynamic, nil
 }
 
-// evictAccount removes an account that is not dynamic.
+// removeDeclaredAccount removes an account that an agent declares, as opposed to a dynamic account.
 func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string) error {
 	response, err := cmdutil.Call(o, c, cmdutil.API.RemoveAccount, &adminv1.RemoveAccountRequest{Name: name})
 	if err != nil {
@@ -162,7 +163,8 @@ func previewDeclaredAccountRemoval(o *cmdutil.Options, c *cobra.Command, name st
 	})
 }
 
-// evictCommand is the released predecessor of "account remove". It rejects dynamic accounts.
+// evictCommand returns the hidden "account evict" command, which is kept for compatibility. Unlike "account remove", it
+// rejects dynamic accounts.
 func evictCommand(o *cmdutil.Options) *cobra.Command {
 	var yes bool
 	evict := &cobra.Command{

@@ -22,13 +22,15 @@ import (
 )
 
 const (
-	// accountWatchInterval is longer than that of rollouts, because each poll lists the whole fleet.
+	// accountWatchInterval is how often "account list --watch" polls the bridge. It is longer than the interval for
+	// watching a rollout, because each poll lists all accounts.
 	accountWatchInterval = 2 * time.Second
 	// removedState is the state that a watch reports for an account that no longer exists.
 	removedState = "removed"
 )
 
-// watchAccounts prints the matching accounts and then their changes, until it is interrupted.
+// watchAccounts prints the accounts that match the filter. It then prints each change to those accounts until the
+// command is interrupted.
 func watchAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, accounts []*adminv1.Account) error {
 	w := &accountWatch{options: o, filter: filter, out: c.OutOrStdout(), lastFingerprints: map[string]string{}}
 	for {
@@ -38,7 +40,7 @@ func watchAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, 
 		var err error
 		switch accounts, err = pollAccounts(o, c); {
 		case c.Context().Err() != nil:
-			// This is how a watch normally ends, so there is no message.
+			// Ctrl-C is the normal way to end a watch, so exit without an error message.
 			return cmdutil.SilentExit(cmdutil.ExitInterrupted)
 		case err != nil:
 			return err
@@ -52,7 +54,7 @@ func pollAccounts(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Account, err
 		if err := backoff.Sleep(c.Context(), accountWatchInterval); err != nil {
 			return nil, err
 		}
-		client, err := o.Client() // This reads the token file again, which may have been rotated.
+		client, err := o.Client() // Client rereads the token file, in case the token was rotated.
 		if err != nil {
 			return nil, err
 		}
@@ -73,18 +75,20 @@ func pollAccounts(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Account, err
 	}
 }
 
-// accountWatch remembers what a watch has printed.
+// accountWatch holds the state of "account list --watch" between polls.
 type accountWatch struct {
 	options *cmdutil.Options
 	filter  *accountFilter
 	out     io.Writer
-	// printed has the last printed fingerprint of each account that matches the filter.
+	// lastFingerprints maps the name of each account that matches the filter to the fingerprint of its last printed
+	// row.
 	lastFingerprints map[string]string
-	// widths keeps later rows aligned with the heading. It is nil until the heading is printed.
+	// columnWidths keeps later rows aligned with the heading. It is nil until the heading is printed.
 	columnWidths []int
 }
 
-// changes returns the accounts that are new, have changed, stopped matching the filter or were removed.
+// detectChanges records the current fingerprints and returns the accounts to print. These are the accounts that are
+// new, have changed, no longer match the filter, or were removed.
 func (w *accountWatch) detectChanges(accounts []*adminv1.Account) (changed []*adminv1.Account) {
 	previous := w.lastFingerprints
 	w.lastFingerprints = make(map[string]string, len(previous))
@@ -133,7 +137,7 @@ func (w *accountWatch) printRows(accounts []*adminv1.Account) error {
 	if w.columnWidths == nil {
 		rows = append(rows, accountColumns(w.options.IsWide()))
 		w.columnWidths = make([]int, len(rows[0]))
-		// HEALTH and CONNECTION change most.
+		// Fit the widest HEALTH and CONNECTION.
 		w.columnWidths[1], w.columnWidths[2] = len("Disconnected"), len("Disconnected")
 	}
 	for _, a := range sortByUrgency(accounts) {

@@ -72,10 +72,11 @@ The output contains the token. Do not paste it into a chat or a ticket.`,
 	return command
 }
 
-// severalLabelsPattern matches a value such as env=prod,region=eu, which the --labels flag of other commands splits.
+// commaSeparatedLabelsPattern matches a value such as env=prod,region=eu. The --labels flag of other commands splits
+// such a value, but --label does not, so the command prints a warning.
 var commaSeparatedLabelsPattern = regexp.MustCompile(`,[^, ]+=`)
 
-// complete validates the flags and fills in the agent.
+// completeAndValidate validates the flags and sets the remaining fields of f.agent.
 func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (err error) {
 	if f.agent.Account == "" {
 		return cmdutil.UsageErrorf("--account is required; specify the Spinnaker account name for the cluster, such as --account prod-eu")
@@ -83,7 +84,7 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 	if f.export && o.IsMachineReadable() {
 		return cmdutil.UsageErrorf("--export cannot be combined with --output %s; omit --output to print the manifest", o.Output)
 	}
-	// An unset shell variable must not open the account to every user.
+	// Reject an empty role list. It can come from an unset shell variable, and it would open the account to every user.
 	for flag, roles := range map[string][]string{"read": f.agent.Read, "write": f.agent.Write} {
 		if c.Flags().Changed(flag) && len(roles) == 0 {
 			return cmdutil.UsageErrorf("--%s: the value is empty; specify roles, such as --%[1]s dev,ops", flag)
@@ -137,7 +138,8 @@ func (f *joinFlags) run(c *cobra.Command, o *cmdutil.Options) error {
 	return printScripts(c.OutOrStdout(), installation)
 }
 
-// asUsageError converts an invalid value to a usage error that names its flag.
+// asUsageError converts a join.FieldError to a usage error that names the invalid flag. It returns other errors
+// unchanged.
 func asUsageError(err error) error {
 	if invalid := (*join.FieldError)(nil); errors.As(err, &invalid) {
 		return cmdutil.UsageErrorf("--%s: %s", invalid.Field, invalid.Message)
@@ -145,7 +147,7 @@ func asUsageError(err error) error {
 	return err
 }
 
-// joinDocument returns the result of "agent join" for JSON and YAML output.
+// installationToStruct returns the result of "agent join" for JSON and YAML output.
 func installationToStruct(in *join.Installation) (*structpb.Struct, error) {
 	var methods []any
 	for _, script := range in.Scripts {

@@ -24,7 +24,8 @@ three steps: generate, activate, and retire.
 If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.`,
 	}
 	for _, step := range []struct {
-		// step is the name in the API. It is also the released name of the command, which stays as a hidden command.
+		// step is the name of the rotation step in the admin API. Earlier releases also used it as the command name, so
+		// a hidden command with that name remains.
 		step, name, short, example string
 		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
 	}{
@@ -89,7 +90,8 @@ func printRetireResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", pinsForAgents(m))
 }
 
-// pinsForAgents returns the pins that agents must trust. Without the next CA's pin, activating that CA locks them out.
+// pinsForAgents returns the CA pins that agents must trust. The list includes the next CA, because activating that CA
+// locks out the agents that lack its pin.
 func pinsForAgents(m *adminv1.ReplaceAuthorityResponse) string {
 	if m.GetNextPin() == "" {
 		return m.GetPin()

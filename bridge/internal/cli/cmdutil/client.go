@@ -40,7 +40,7 @@ func Call[Q, A any](
 // lookupTimeout limits requests for optional information, such as shell completions and hints.
 const lookupTimeout = 3 * time.Second
 
-// LookUp is like Call, but gives up after lookupTimeout and never shows progress.
+// CallWithShortTimeout is like Call, but fails after lookupTimeout. It does not retry and shows no progress message.
 func CallWithShortTimeout[Q, A any](
 	ctx context.Context, o *Options,
 	procedure func(API, context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q,
@@ -77,9 +77,10 @@ func (o *Options) Client() (API, error) {
 		connect.WithInterceptors(intercept)), nil
 }
 
-// interceptor authenticates requests, shows progress, and explains failures.
+// clientInterceptor adds the token to each request, shows a progress message, and converts errors to messages for the
+// user.
 type clientInterceptor struct {
-	// token is empty if the transport adds the pod's admin token.
+	// token is the content of --token-file. It is empty if the transport adds the pod's admin token instead.
 	token   string
 	options *Options
 }
@@ -127,8 +128,8 @@ func isReadOnly(procedure string) bool {
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 
-// isRolloutProcedure reports whether a procedure is a rollout procedure, which bridges up to release 0.2.0 do not
-// implement.
+// isRolloutProcedure reports whether a procedure lists or aborts rollouts. Bridges up to release 0.2.0 do not implement
+// these procedures.
 func isRolloutProcedure(procedure string) bool {
 	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
 		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/humantime"
 )
 
-// AcceptDays makes the duration flags of a command accept days, as in 7d or 1d12h.
+// AllowDaysInDurationFlags makes the duration flags of a command accept days, as in 7d or 1d12h.
 func AllowDaysInDurationFlags(c *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
 		if f.Value.Type() != "duration" {
@@ -25,7 +25,7 @@ func AllowDaysInDurationFlags(c *cobra.Command) {
 	c.PersistentFlags().VisitAll(wrap)
 }
 
-// daysValue is a duration flag that also accepts days.
+// durationWithDays is the value of a duration flag that also accepts days.
 type durationWithDays struct{ pflag.Value }
 
 func (v durationWithDays) Set(text string) error {
@@ -36,7 +36,8 @@ func (v durationWithDays) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-// ExpandDays converts the days in a string flag to hours, because the bridge parses the value without them.
+// ConvertDaysToHours rewrites the duration in a string flag to use hours instead of days, because the bridge cannot
+// parse days. For example, "1d" becomes "24h0m0s".
 func ConvertDaysToHours(flag, text string) (string, error) {
 	if text == "" {
 		return "", nil

@@ -2,7 +2,7 @@ package cmdutil
 
 import "github.com/spf13/cobra"
 
-// AddFlagAlias keeps the released name of a renamed flag working, without listing it in the help.
+// AddFlagAlias adds a hidden alias for a flag, so that the flag's name from an earlier release keeps working.
 func AddFlagAlias(c *cobra.Command, alias, name string) {
 	flag := *c.Flags().Lookup(name)
 	flag.Name, flag.Shorthand, flag.Hidden = alias, "", true

@@ -10,7 +10,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// FindGroups returns the groups for a hint or warning. It returns none if the bridge does not respond promptly.
+// TryListGroups returns all groups, for use in a hint or warning. It returns nil if the request fails or times out.
 func (o *Options) TryListGroups(ctx context.Context) []*adminv1.Group {
 	response, err := CallWithShortTimeout(ctx, o, API.ListGroups, &adminv1.ListGroupsRequest{})
 	if err != nil {
@@ -19,7 +19,7 @@ func (o *Options) TryListGroups(ctx context.Context) []*adminv1.Group {
 	return response.GetGroups()
 }
 
-// FindGroup returns the group with a name, or nil.
+// TryGetGroup returns the named group. It returns nil if the group does not exist or the request fails.
 func (o *Options) TryGetGroup(ctx context.Context, name string) *adminv1.Group {
 	for _, group := range o.TryListGroups(ctx) {
 		if group.GetName() == name {
@@ -29,7 +29,8 @@ func (o *Options) TryGetGroup(ctx context.Context, name string) *adminv1.Group {
 	return nil
 }
 
-// ExplainGroupName replaces the error for an unknown account if the name belongs to a group.
+// ExplainErrorIfGroup handles a group name that was passed in place of an account name. If err is a "not found" error
+// and name is a group, it returns an error that explains the mistake. Otherwise, it returns err.
 func (o *Options) ExplainErrorIfGroup(ctx context.Context, name string, err error) error {
 	if notFound := (*ExitError)(nil); !errors.As(err, &notFound) || notFound.Code != ExitNotFound {
 		return err

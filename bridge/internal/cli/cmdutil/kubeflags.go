@@ -13,10 +13,10 @@ import (
 
 // KubeFlags select the cluster and the namespace that run Spinnaker and the bridge.
 type KubeFlags struct {
-	// Unprefixed holds --kubeconfig, --context and --namespace. A command's own flag of the same name hides the global
-	// flag.
+	// Unprefixed holds --kubeconfig, --context and --namespace. If a command defines a flag with one of these names,
+	// that flag shadows the global flag.
 	Unprefixed discovery.Selection
-	// prefixed holds --bridge-kubeconfig, --bridge-context and --bridge-namespace, which work on every command.
+	// bridgePrefixed holds --bridge-kubeconfig, --bridge-context and --bridge-namespace, which work on every command.
 	bridgePrefixed discovery.Selection
 	pod            string
 	port           uint16
@@ -42,8 +42,8 @@ func (k *KubeFlags) register(flags *pflag.FlagSet) {
 // isSet reports whether the command line selects a bridge in Kubernetes.
 func (k *KubeFlags) isSet() bool { return *k != KubeFlags{} }
 
-// ValidateShadowed rejects --context together with a command's own --kubeconfig. The pair appears to select a context
-// in that file, but the command would use the file's current context.
+// ValidateContextFlag rejects --context on a command whose own --kubeconfig flag is set. The two flags appear to select
+// a context in that kubeconfig, but the command would use the kubeconfig's current context.
 func (k *KubeFlags) ValidateContextFlag(c *cobra.Command) error {
 	if k.Unprefixed.Context != "" && ShadowsGlobalFlag(c, "kubeconfig") && c.Flags().Changed("kubeconfig") {
 		return UsageErrorf("--context is ambiguous with this command's --kubeconfig, whose current context is always used; " +
@@ -52,12 +52,13 @@ func (k *KubeFlags) ValidateContextFlag(c *cobra.Command) error {
 	return nil
 }
 
-// HasOwnFlag reports whether a command hides a global flag with its own flag.
+// ShadowsGlobalFlag reports whether a command defines its own flag with the same name as a global flag.
 func ShadowsGlobalFlag(c *cobra.Command, name string) bool {
 	return c.Flag(name) != c.Root().PersistentFlags().Lookup(name)
 }
 
-// Selection merges the flags and the environment variables. Flags take precedence.
+// Selection returns the kubeconfig, context and namespace that the flags and environment variables select. Flags take
+// precedence.
 func (k *KubeFlags) Selection() (discovery.Selection, error) {
 	var conflict error
 	merge := func(name, short, prefixed, variable string) string {

@@ -20,11 +20,13 @@ type Options struct {
 	Pin, CAFile string
 	Output      string
 	Kube        KubeFlags
-	// root is the root command, for the global flags, the context and standard error.
+	// rootCmd provides the global flags, the context and the standard error stream.
 	rootCmd *cobra.Command
-	// discovered is the state of bridge discovery. Copies of the options share it.
+	// discoveryState is the state of the search for the bridge's pod. It is a pointer, so that copies of Options share
+	// it.
 	discoveryState *discoveryState
-	// RetryReads retries read-only requests while the bridge is unreachable, for commands that poll for a long time.
+	// RetryReads enables retries of read-only requests while the bridge is unreachable. Commands that poll for a long
+	// time set it.
 	RetryReads bool
 
 	// ProgressDelay is how long a call runs before a progress message appears.

@@ -30,8 +30,8 @@ func (o *Options) Print(out io.Writer, m proto.Message, table func(w io.Writer))
 			if err != nil {
 				return err
 			}
-			// Unquoted YAML has no escapes, so text with terminal control characters is printed as JSON, which is valid
-			// YAML.
+			// Unquoted YAML cannot escape terminal control characters. If the YAML contains any, print the JSON
+			// instead, which is also valid YAML.
 			if bytes.Equal(logs.JSON(plain), plain) {
 				text = bytes.TrimSuffix(plain, []byte("\n"))
 			}
@@ -49,7 +49,7 @@ func (o *Options) Print(out io.Writer, m proto.Message, table func(w io.Writer))
 	return err
 }
 
-// namesAnnotation marks the commands that support "-o name".
+// nameOutputAnnotation marks the commands that support "-o name".
 const nameOutputAnnotation = "fairlead/output-name"
 
 // WithNameOutput lets a command accept "-o name". The command must print its result with PrintList.

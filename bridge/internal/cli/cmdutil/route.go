@@ -18,19 +18,20 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// DefaultBridgeURL is the bridge for a token file without a Kubernetes flag, as in the bridge's own pod.
+// DefaultBridgeURL is the URL that the CLI uses if a token file is set but neither a URL nor a cluster is selected.
+// This is the case when the CLI runs in the bridge's own pod.
 const DefaultBridgeURL = "http://127.0.0.1:8082"
 
-// Route is how requests reach the bridge.
+// Route describes how requests reach the bridge: directly by URL, or through a port forward to the bridge's pod.
 type Route struct {
 	URL string
-	// Transport adds no token.
+	// Transport sends the requests. It does not add an Authorization header.
 	Transport http.RoundTripper
-	// Pod is nil if the bridge is reached directly. Such a route always has a token file.
+	// Pod is the client for the bridge's pod. It is nil for a direct route, which always requires a token file.
 	Pod *discovery.Client
 }
 
-// discoveryState is what one run of the CLI keeps between requests.
+// discoveryState caches the client for the bridge's pod between the requests of one CLI run.
 type discoveryState struct {
 	clientInitMu     sync.Mutex
 	client           atomic.Pointer[discovery.Client]
@@ -39,7 +40,8 @@ type discoveryState struct {
 
 // Route selects a route from the flags, as "fairlead help connecting" describes. It sends no request.
 func (o *Options) Route() (Route, error) {
-	// A script's unset variable must not select the admin token or the current context.
+	// Reject flags that are set but empty. Otherwise, an unset variable in a script would silently select the admin
+	// token or the current context.
 	if o.isGlobalFlagSet("bridge") && o.BridgeURL == "" {
 		return Route{}, UsageErrorf(`--bridge: invalid URL ""; use a URL such as %s`, DefaultBridgeURL)
 	}
@@ -102,7 +104,7 @@ func (o *Options) podRoute(config *tls.Config) (Route, error) {
 	return Route{URL: client.URL(), Transport: client.Transport(), Pod: client}, nil
 }
 
-// podClient returns the client that finds the bridge's pod, or nil if no such route has been selected.
+// podClient returns the client for the bridge's pod. It returns nil unless Route has selected a route through the pod.
 func (o *Options) podClient() *discovery.Client {
 	if o.discoveryState == nil {
 		return nil
@@ -122,7 +124,8 @@ func (o *Options) ReadTokenFile() (string, error) {
 	return token, nil
 }
 
-// FindBridge connects to the bridge's pod before the first request. It does nothing for a direct route.
+// ConnectToBridgePod finds the bridge's pod and connects to it without waiting for the first request. It does nothing
+// for a direct route.
 func (o *Options) ConnectToBridgePod(ctx context.Context) error {
 	r, err := o.Route()
 	if err != nil || r.Pod == nil {
@@ -132,7 +135,8 @@ func (o *Options) ConnectToBridgePod(ctx context.Context) error {
 	return o.ExplainError(r.Pod.Connect(ctx))
 }
 
-// AnnounceBridge prints the cluster and pod that were selected, once, before a command's first change.
+// PrintSelectedBridgeOnce prints the selected cluster and pod to standard error. Commands call it before they change
+// anything. Later calls print nothing.
 func (o *Options) PrintSelectedBridgeOnce(ctx context.Context) error {
 	if o.podClient() == nil || o.discoveryState.selectionPrinted.Load() {
 		return nil
@@ -165,7 +169,7 @@ func (o *Options) bridgeAddress() string {
 	return cmp.Or(o.BridgeURL, DefaultBridgeURL)
 }
 
-// BridgeName returns "the bridge" with its URL or pod, for messages.
+// DescribeBridge returns a phrase for messages, such as "the bridge at URL" or "the bridge in POD".
 func (o *Options) DescribeBridge() string {
 	switch location, found := o.BridgeLocation(); {
 	case found:
@@ -195,7 +199,7 @@ func (o *Options) ExplainWriteError(err error) error {
 	return o.ExplainError(err)
 }
 
-// isBridgeRestarting reports whether an error is one that a restart of the bridge's pod causes.
+// isBridgeRestarting reports whether a restart of the bridge's pod could have caused err.
 func isBridgeRestarting(err error) bool {
 	var unreachable *discovery.Error
 	return errors.As(err, &unreachable) && unreachable.Reason != discovery.Denied &&

@@ -16,7 +16,8 @@ func IsTerminal(w any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// StartProgress shows message and the elapsed time on a terminal, starting after ProgressDelay, until done is called.
+// StartProgress shows message and the elapsed time until the caller calls done. The message appears only after
+// ProgressDelay, and only if w is a terminal.
 func (o *Options) StartProgress(w io.Writer, message string) (done func()) {
 	if !o.IsTerminal(w) {
 		return func() {}

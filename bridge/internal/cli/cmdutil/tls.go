@@ -18,7 +18,7 @@ func directTransport(config *tls.Config) http.RoundTripper {
 		return http.DefaultTransport
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	// A command makes few calls, and nothing would close the idle connections.
+	// Disable keep-alives, because a command makes few calls and nothing would close the idle connections.
 	transport.DisableKeepAlives = true
 	transport.TLSClientConfig = config
 	return transport
@@ -31,7 +31,8 @@ func (o *Options) tlsConfig() (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.Pin != "" {
-		// The host name is not checked: the CA issues server certificates only to its bridges, and any of them will do.
+		// Verify the CA pin instead of the host name. The CA issues server certificates only to its own bridges, and
+		// the CLI can use any of those bridges.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			return proof.VerifyPinned(state.PeerCertificates, o.Pin, "", time.Now())

@@ -111,8 +111,8 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 	return cmdutil.NewError(cmdutil.ExitCheckFailed, fmt.Sprintf("%d settings are unsupported, unknown, or invalid", problems))
 }
 
-// SettingLabel returns the level of a configuration finding as it is shown in tables. JSON output keeps the released
-// value.
+// FindingLevelLabel returns the table text for the level of a configuration finding. JSON output keeps the original
+// value for compatibility.
 func FindingLevelLabel(level string) string {
 	switch level {
 	case "wrong":
@@ -125,8 +125,8 @@ func FindingLevelLabel(level string) string {
 	return level
 }
 
-// NonProfileHint returns a hint if the file name suggests an agent or bridge configuration, and "" otherwise. Checked
-// as a Clouddriver profile, such a file would always pass.
+// WrongFileTypeHint returns a hint if the file name suggests an agent or bridge configuration instead of a Clouddriver
+// profile. Otherwise, it returns "". The hint is needed because such a file would always pass the profile check.
 func WrongFileTypeHint(file string) string {
 	switch name := filepath.Base(file); {
 	case strings.HasPrefix(name, "armory-agent"), strings.HasPrefix(name, "fairlead-agent"),

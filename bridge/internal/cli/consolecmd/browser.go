@@ -11,8 +11,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
 
-// launchBrowser opens a secret URL in the user's browser. Other local users can read a process's arguments, so the
-// browser gets the path of a private page that redirects to the URL. The caller must remove the page.
+// launchBrowser opens a secret URL in the user's browser. It does not pass the URL as an argument, because other local
+// users can read process arguments. Instead, it writes a private HTML page that redirects to the URL, and opens that
+// page. The caller must call removePage.
 func launchBrowser(link string) (removePage func(), err error) {
 	command, err := browserCommand(runtime.GOOS, os.Getenv)
 	if err != nil {
@@ -22,7 +23,7 @@ func launchBrowser(link string) (removePage func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	// A page that cannot be removed is harmless once its link was used or the command has ended.
+	// Ignore a failed removal. The URL in the page is invalid after the login or after the command exits.
 	removePage = sync.OnceFunc(func() { _ = os.RemoveAll(dir) })
 	page := filepath.Join(dir, "login.html")
 	browser := exec.Command(command[0], append(command[1:], page)...)
@@ -33,12 +34,12 @@ func launchBrowser(link string) (removePage func(), err error) {
 		removePage()
 		return nil, err
 	}
-	// The process may be the browser itself, which runs until the user closes it.
+	// Wait in the background, because the process may be the browser itself, which runs until the user closes it.
 	go func() { _ = browser.Wait() }()
 	return removePage, nil
 }
 
-// browserCommand returns the command that opens the file in its last argument.
+// browserCommand returns the command that opens a file in the browser. The caller appends the file's path.
 func browserCommand(goos string, getenv func(string) string) ([]string, error) {
 	switch {
 	case getenv("BROWSER") != "":
@@ -53,8 +54,8 @@ func browserCommand(goos string, getenv func(string) string) ([]string, error) {
 	return []string{"xdg-open"}, nil
 }
 
-// browserReadableDir returns the parent directory for the page, or "" for the temporary directory. Browsers that are
-// installed as snaps, as on Ubuntu, can read the home directory but not /tmp.
+// browserReadableDir returns a directory that the browser can read, or "" for the default temporary directory. Browsers
+// that are installed as snaps, as on Ubuntu, can read the home directory but not /tmp.
 func browserReadableDir() string {
 	for _, snap := range []string{"/snap/bin/firefox", "/snap/bin/chromium"} {
 		if _, err := os.Stat(snap); err == nil {

@@ -50,7 +50,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 	if err := o.PrintSelectedBridgeOnce(c.Context()); err != nil {
 		return err
 	}
-	// loginPending ends when the login link was used, and at the latest when the command returns.
+	// loginPending is canceled when the browser uses the login link or when the command returns, whichever is first.
 	loginPending, endLogin := context.WithCancel(c.Context())
 	defer endLogin()
 	proxy, err := consoleproxy.Listen(c.Context(), consoleproxy.Options{
@@ -83,7 +83,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 	if err := proxy.Run(c.Context()); err != nil && c.Context().Err() == nil {
 		return err
 	}
-	return cmdutil.SilentExit(cmdutil.ExitInterrupted) // This is how the command normally ends, so there is no message.
+	return cmdutil.SilentExit(cmdutil.ExitInterrupted) // Ctrl-C is the normal way to stop, so print no error.
 }
 
 func explainConsoleError(ctx context.Context, o *cmdutil.Options, err error) error {

@@ -117,7 +117,8 @@ func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding
 		count[doctor.Skipped])
 }
 
-// mergeFindings removes duplicates, and the "skipped" results of checks that ran on the other side (CLI or bridge).
+// mergeFindings combines the findings of the CLI and the bridge. It removes duplicates. If one of the two ran a check
+// and the other skipped it, mergeFindings drops the "skipped" finding.
 func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 	ran := map[string]bool{}
 	for _, f := range findings {
@@ -186,8 +187,8 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 	if err != nil {
 		return nil, err
 	}
-	// The bridge reads its clock last, so only the transit time of the response is unknown. The duration of the whole
-	// call is a safe upper bound.
+	// The bridge reads its clock just before it responds, so the measured offset is wrong by the transit time of the
+	// response. Use the duration of the whole call as an upper bound for that error.
 	elapsed := time.Since(start)
 	offset := time.Until(response.Msg.GetNow().AsTime())
 	local := &doctor.Target{
@@ -199,7 +200,8 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 			Uncertainty: elapsed,
 		}},
 	}
-	// Test only an explicit address: the bridge's own address is often reachable only inside its cluster.
+	// Test the agent endpoint only if --agents-address is set. The address that the bridge advertises is often
+	// reachable only inside its cluster.
 	if address != "" {
 		local.Dial = &doctor.Endpoint{Address: address, Pin: response.Msg.GetCaPin()}
 	}

@@ -77,7 +77,8 @@ pattern again, the new end time and reason replace the old ones.`,
 	return freeze
 }
 
-// warnUnmatched warns about each new freeze that matches no account or group, which is usually a typo.
+// warnUnmatchedPatterns warns about each pattern that matches no account or group, because such a pattern is usually a
+// typo.
 func warnUnmatchedPatterns(o *cmdutil.Options, c *cobra.Command, freezes []*adminv1.Freeze, patterns []string) {
 	groups := sync.OnceValue(func() []*adminv1.Group { return o.TryListGroups(c.Context()) })
 	for _, f := range freezes {
@@ -126,7 +127,7 @@ unfreezing prod-eu does not lift a freeze on 'prod-*'.`,
 	}
 }
 
-// listFreezes prints and returns the active freezes.
+// fetchAndPrintFreezes prints and returns the active freezes.
 func fetchAndPrintFreezes(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.Freeze, error) {
 	response, err := cmdutil.Call(o, c, cmdutil.API.ListFreezes, &adminv1.ListFreezesRequest{})
 	if err != nil {

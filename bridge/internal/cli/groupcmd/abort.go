@@ -36,14 +36,14 @@ and does nothing.
 }
 
 func abortRollouts(o *cmdutil.Options, c *cobra.Command, group, id string) error {
-	// The abort comes first, so that reading the details can neither delay nor prevent it.
+	// Abort before listing the rollouts, so that a slow or failed list request cannot delay or prevent the abort.
 	response, err := cmdutil.Call(o, c, cmdutil.API.AbortRollouts, &adminv1.AbortRolloutsRequest{Group: group, Id: id})
 	if err != nil {
 		return explainNotFound(err, group, id)
 	}
 	rollouts, err := listRollouts(c.Context(), o, group, id)
 	if err != nil && id != "" && len(response.GetIds()) == 0 {
-		return err // A mistyped ID must not look like a rollout that has ended.
+		return err // Report a mistyped ID, which would otherwise look like a finished rollout.
 	}
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 		switch {

@@ -28,7 +28,7 @@ A group is a Spinnaker account that deploys to many clusters in waves. Define gr
 configuration (accounts.groups) or with "fairlead group set". See docs/groups.md.`,
 	}
 	release := groupResetCommand(o)
-	release.Use, release.Hidden = "release", true // the released name of "reset"
+	release.Use, release.Hidden = "release", true // The old name of "reset", kept for compatibility.
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
 		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupResetCommand(o), release)
 	return group

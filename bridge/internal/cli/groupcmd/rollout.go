@@ -22,14 +22,14 @@ import (
 // This file reads and prints rollouts for "group show", "group status" and "group abort".
 
 const (
-	// MaxRollouts is the maximum number of rollouts that a bridge returns. A running rollout can be older than many
-	// finished ones.
+	// MaxRollouts is the maximum number of rollouts that a bridge returns. The CLI always requests the maximum, because
+	// a running rollout can be older than many finished rollouts.
 	MaxRollouts = 100
 	// maxListedMembers is the maximum number of member names in a row.
 	maxListedMembers = 5
 )
 
-// listRollouts returns the rollouts of a group, newest first, or only the one with an ID.
+// listRollouts returns the rollouts of a group, newest first. If id is set, it returns only that rollout.
 func listRollouts(ctx context.Context, o *cmdutil.Options, group, id string) ([]*adminv1.Rollout, error) {
 	client, err := o.Client()
 	if err != nil {
@@ -43,7 +43,7 @@ func listRollouts(ctx context.Context, o *cmdutil.Options, group, id string) ([]
 	return response.Msg.GetRollouts(), nil
 }
 
-// explainNotFound adds a hint to the error for an unknown group or rollout: the command that lists the valid names.
+// explainNotFound extends the error for an unknown group or rollout with the command that lists the valid names.
 func explainNotFound(err error, group, id string) error {
 	var exitErr *cmdutil.ExitError
 	switch {
@@ -66,7 +66,8 @@ func DescribeChange(r *adminv1.Rollout) string {
 	return strings.TrimSpace(r.GetVerb() + " " + r.GetTarget())
 }
 
-// currentRollouts returns the running rollouts of a list, or else its first one.
+// runningOrLatestRollouts returns the running rollouts in list, which is sorted newest first. If none is running, it
+// returns the newest rollout.
 func runningOrLatestRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
 	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !isRunning(r) })
 	if len(running) > 0 {
@@ -86,14 +87,14 @@ func countChangedMembers(r *adminv1.Rollout) (changed, total int) {
 	return changed, total + len(r.GetWithoutWave())
 }
 
-// memberSet is the members of a wave that have the same state and reason.
+// membersWithStatus lists the members of a wave that have the same state and reason.
 type membersWithStatus struct {
 	state, reason string
 	changed       bool
 	names         []string
 }
 
-// groupByStatus groups members by state and reason, in the order of their first appearance.
+// groupMembersByStatus groups members by state and reason, in the order of their first appearance.
 func groupMembersByStatus(members []*adminv1.Rollout_Member) (sets []membersWithStatus) {
 	for _, m := range members {
 		i := slices.IndexFunc(sets, func(s membersWithStatus) bool {
@@ -113,7 +114,7 @@ func (s membersWithStatus) needsAttention() bool {
 	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending}, rollout.Phase(s.state))
 }
 
-// label names the members, or only counts them if they are many and need no attention.
+// label returns the names of the members. For many members that need no attention, it returns only their number.
 func (s membersWithStatus) label() string {
 	if len(s.names) > maxListedMembers && !s.needsAttention() {
 		return output.Pluralize(len(s.names), "cluster")

@@ -17,7 +17,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// maxHistory is how many of the newest rollouts "group show" lists, in addition to older ones that still run.
+// maxRecentRollouts is the number of recent rollouts that "group show" lists. Older rollouts are listed only if they
+// are still running.
 const maxRecentRollouts = 10
 
 func groupShowCommand(o *cmdutil.Options) *cobra.Command {
@@ -82,7 +83,7 @@ func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
 	})
 }
 
-// groupDocument returns {"group": …, "rollouts": […]} for JSON and YAML output.
+// groupToStruct returns {"group": …, "rollouts": […]} for JSON and YAML output.
 func groupToStruct(group *adminv1.Group, rollouts []*adminv1.Rollout) (*structpb.Struct, error) {
 	document, err := toStruct(&adminv1.ListRolloutsResponse{Rollouts: rollouts})
 	if err != nil {

@@ -120,8 +120,8 @@ func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rol
 	}
 }
 
-// pollRollout reads a rollout that is known to exist. It also retries "not found", because a bridge that has just
-// restarted may not have loaded its groups yet.
+// pollRollout reads a rollout that is known to exist, and retries errors for up to WatchRetryTimeout. It also retries
+// "not found" errors, because a bridge that has just restarted may not have loaded its groups yet.
 func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*adminv1.Rollout, error) {
 	for attempt, deadline := 0, time.Now().Add(cmdutil.WatchRetryTimeout); ; attempt++ {
 		ctx, cancel := context.WithTimeout(c.Context(), cmdutil.WatchRequestTimeout)
@@ -152,7 +152,8 @@ func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*admin
 	}
 }
 
-// progressLines describes a rollout in lines that change only when the rollout does.
+// progressLines returns the progress of a rollout as lines of text. The lines stay the same while the rollout is
+// unchanged, so the caller can skip the lines that it has already printed.
 func progressLines(r *adminv1.Rollout) (lines []string) {
 	describe := func(prefix string, s membersWithStatus) {
 		line := fmt.Sprintf("%s%s %s: %s", prefix, s.label(), s.state, s.reason)
@@ -182,7 +183,7 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 		}
 	}
 	if reason := r.GetReason(); isRunning(r) && reason != "" {
-		if strings.HasPrefix(reason, "no progress") { // It ends with a duration, which changes in every poll.
+		if strings.HasPrefix(reason, "no progress") { // Cut off the duration, which changes on every poll.
 			reason, _, _ = strings.Cut(reason, " for ")
 		}
 		lines = append(lines, reason)

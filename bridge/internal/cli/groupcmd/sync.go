@@ -75,7 +75,7 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 	return nil
 }
 
-// printSync prints the resources that were out of sync and the result for each.
+// printSyncResult prints the resources that were out of sync and the result for each resource.
 func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
 	inSync, hasRows := 0, false
 	for _, a := range r.GetAccounts() {

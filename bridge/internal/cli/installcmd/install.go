@@ -62,7 +62,7 @@ Methods:
 			if settings.Selection, err = o.Kube.Selection(); err != nil {
 				return err
 			}
-			// A mistake in the flags is reported before a mistake in the kubeconfig.
+			// Validate the flags before loading the kubeconfig, so that flag errors are reported first.
 			if err := settings.Validate(); err != nil {
 				return withExitCode(err)
 			}
@@ -131,7 +131,7 @@ Methods:
 	return c
 }
 
-// installError adds the matching exit code to an error from package install.
+// withExitCode adds the matching exit code to an error from package install.
 func withExitCode(err error) error {
 	var installErr *install.Error
 	if !errors.As(err, &installErr) {

@@ -64,7 +64,7 @@ func printInstallResult(o *cmdutil.Options, out io.Writer, result *install.Resul
 	return nil
 }
 
-// printParagraph wraps text at MaxWidth, and aligns the later lines with the text after the prefix.
+// printParagraph prints prefix and text, wrapped at MaxWidth. It indents continuation lines by the width of prefix.
 func printParagraph(out io.Writer, prefix, text string) {
 	line, empty := prefix, true
 	for word := range strings.FieldsSeq(output.OneLine(text)) {

@@ -61,7 +61,8 @@ func NewestKeyID(file string) (string, error) {
 	return ids[len(ids)-1], nil
 }
 
-// rotateKey re-encrypts the stored secrets. Unless wantID is empty, it succeeds only for that key.
+// rotateKey re-encrypts the stored secrets with the bridge's newest key. If wantID is set, rotateKey fails unless the
+// newest key has that ID.
 func rotateKey(o *cmdutil.Options, c *cobra.Command, wantID string) error {
 	checkID := func(id string) error {
 		if wantID == "" || id == wantID {
@@ -81,7 +82,7 @@ func rotateKey(o *cmdutil.Options, c *cobra.Command, wantID string) error {
 	if err != nil {
 		return err
 	}
-	// Another bridge may have handled the second request.
+	// Check the key ID again, because a different bridge may have handled the RotateKey request.
 	id := result.GetKeyId()
 	if err := checkID(id); err != nil {
 		return err

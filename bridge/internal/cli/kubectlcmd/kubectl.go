@@ -22,7 +22,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// maxStdinBytes is the most standard input that the bridge accepts.
+// maxStdinBytes is the maximum size of the standard input that the bridge accepts.
 const maxStdinBytes = 16 << 20
 
 // NewCommand returns the "kubectl" command.
@@ -64,7 +64,7 @@ This command returns the exit code of the kubectl command.`,
 				}
 				return err
 			}
-			// Scripts get only what kubectl would print.
+			// Print the group notice only on a terminal, so that scripts get the same output as from kubectl.
 			if o.IsTerminal(c.ErrOrStderr()) {
 				if group := o.TryGetGroup(c.Context(), args[0]); group != nil && group.GetProblem() == "" {
 					fmt.Fprintf(c.ErrOrStderr(), "%q is a group; changes roll out to all its member clusters.\n", args[0])
@@ -83,7 +83,8 @@ This command returns the exit code of the kubectl command.`,
 	return command
 }
 
-// withJSONOutput adds "-o json" to a command line that is valid only with it.
+// withJSONOutput adds "-o json" to the arguments if the bridge would reject them without that flag and accept them with
+// it.
 func withJSONOutput(arguments []string, stdin []byte) []string {
 	if _, _, err := kubectl.Parse(arguments, stdin); err == nil {
 		return arguments

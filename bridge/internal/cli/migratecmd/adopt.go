@@ -159,7 +159,8 @@ func (a *adoptFlags) showPlan(o *cmdutil.Options, c *cobra.Command, plan *adminv
 	return counts.blockedError()
 }
 
-// withPlaceholder replaces the account with NAME where a fix uses it as an argument, so that equal fixes are grouped.
+// replaceAccountWithPlaceholder replaces the account name with NAME in the commands and paths of a suggested fix.
+// Accounts that need the same fix then have the same text and can be grouped.
 func replaceAccountWithPlaceholder(fix, account string) string {
 	for _, prefix := range []string{"--accounts ", "account resume ", "account add ", "DIR/"} {
 		fix = strings.ReplaceAll(fix, prefix+account, prefix+"NAME")
@@ -167,7 +168,8 @@ func replaceAccountWithPlaceholder(fix, account string) string {
 	return fix
 }
 
-// printBlockers prints why accounts are blocked. It groups accounts by problem, because hundreds may share one.
+// printBlockedAccounts prints why accounts are blocked. It groups the accounts by problem, because hundreds of accounts
+// can have the same problem.
 func printBlockedAccounts(w io.Writer, steps []*adminv1.MigrationStep) {
 	type blocker struct{ problem, fix string }
 	names := map[blocker][]string{}
@@ -190,7 +192,8 @@ func printBlockedAccounts(w io.Writer, steps []*adminv1.MigrationStep) {
 	}
 }
 
-// commandLine returns a "fairlead adopt" command line with the flags, for the same accounts.
+// commandLine returns a "fairlead adopt" command line that has the given flags and selects the same accounts as this
+// run.
 func (a *adoptFlags) commandLine(flags string) string {
 	if slices.Equal(a.accountPatterns, []string{"*"}) {
 		return "fairlead adopt " + flags

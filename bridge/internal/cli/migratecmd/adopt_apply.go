@@ -15,19 +15,19 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// adoption is one run of "adopt --apply". It starts a wave only after this process has verified every account that the
-// bridges list as migrated. It therefore needs no saved state to resume after an interruption or to run concurrently
-// with another process.
+// adoptRun is one run of "adopt --apply". It starts a wave only after it has verified every account that the bridges
+// list as migrated. Because of this rule, the command needs no saved state: it can resume after an interruption, and it
+// can run concurrently with another process.
 type adoptRun struct {
 	*adoptFlags
 	*migrationClient
 
 	startedAt time.Time
-	// ready is the set of accounts that were ready to migrate at the start, and remaining is the subset that has not
-	// been migrated yet.
+	// readyAccounts is the set of accounts that were ready to migrate at the start. remainingAccounts is the subset
+	// that has not been migrated yet.
 	readyAccounts, remainingAccounts map[string]bool
-	// verified accounts are migrated and healthy, unverified accounts are migrated but not checked yet, and deactivated
-	// accounts were deactivated by a user.
+	// verifiedAccounts are migrated and healthy. unverifiedAccounts are migrated but not checked yet.
+	// deactivatedAccounts were migrated and then deactivated by a user.
 	verifiedAccounts                        map[string]bool
 	unverifiedAccounts, deactivatedAccounts []string
 	waveID                                  uint64
@@ -48,7 +48,7 @@ func (a *adoptFlags) runApply(d *migrationClient, plan *adminv1.PlanMigrationRes
 		}
 	}
 	w.remainingAccounts = maps.Clone(w.readyAccounts)
-	// Counting migrated accounts keeps the size the same after a resume.
+	// Include the already migrated accounts in the total, so that a percentage gives the same wave size after a resume.
 	size, err := parseWaveSize(a.waveSize, len(w.readyAccounts)+alreadyMigrated)
 	if err != nil {
 		return err
@@ -90,7 +90,8 @@ func (w *adoptRun) run(size uint32) error {
 	return nil
 }
 
-// resume verifies previously migrated accounts: all must be usable, and the last wave is monitored again.
+// verifyEarlierWaves verifies the accounts that an earlier run migrated. It waits until all of those accounts are
+// usable, and then monitors the last wave again.
 func (w *adoptRun) verifyEarlierWaves(size uint32) error {
 	if err := w.refreshAccounts(); err != nil || len(w.unverifiedAccounts) == 0 {
 		return err
@@ -104,7 +105,8 @@ func (w *adoptRun) verifyEarlierWaves(size uint32) error {
 	return nil
 }
 
-// refreshAccounts lists the accounts that any process has migrated but this one has not verified, newest first.
+// refreshAccounts reloads unverifiedAccounts and deactivatedAccounts from the bridge, newest first. The lists include
+// accounts that other processes have migrated.
 func (w *adoptRun) refreshAccounts() error {
 	accounts, err := w.listAdoptedAccounts(w.migrationClient)
 	if err != nil {
@@ -161,7 +163,7 @@ func (w *adoptRun) migratedCount() (n int) {
 	return n
 }
 
-// report prints a summary of the run, whether or not it succeeded.
+// printSummary prints a summary of the run, whether or not the run succeeded.
 func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigrated int) error {
 	out := w.cmd.OutOrStdout()
 	if w.opts.IsMachineReadable() {
@@ -186,7 +188,8 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 	return nil
 }
 
-// results returns the machine-readable report. An account is done if agents serve it and it passed verification.
+// buildResults returns the summary for JSON and YAML output. An account is done if agents serve it and it passed
+// verification.
 func (w *adoptRun) buildResults(plan *adminv1.PlanMigrationResponse) *adminv1.ApplyMigrationResponse {
 	response := &adminv1.ApplyMigrationResponse{Wave: w.waveID, Left: uint32(len(w.remainingAccounts))}
 	for _, s := range plan.GetSteps() {

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// runRollback rolls back the adopted accounts. It sends batches of the size that a bridge processes concurrently, so
-// that it can report progress and no call exceeds a proxy's timeout.
+// runRollback rolls back the adopted accounts in batches. Each batch is as large as a bridge processes concurrently.
+// Batching lets the command report progress, and keeps each request shorter than a proxy's timeout.
 func (a *adoptFlags) runRollback(d *migrationClient) error {
 	accounts, err := a.listAdoptedAccounts(d)
 	if err != nil {
@@ -48,7 +48,8 @@ func (a *adoptFlags) runRollback(d *migrationClient) error {
 	return d.printRollbackResults(all)
 }
 
-// listAdopted returns the accounts that match --accounts and are adopted and not rolled back, newest first.
+// listAdoptedAccounts returns the adopted accounts that match --accounts, newest first. It omits accounts that were
+// rolled back.
 func (a *adoptFlags) listAdoptedAccounts(d *migrationClient) ([]*adminv1.WaveAccount, error) {
 	waves, err := d.listAllWaves()
 	if err != nil {

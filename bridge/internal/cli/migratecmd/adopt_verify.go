@@ -23,8 +23,9 @@ var failureOutcomes = map[string]bool{"failed": true, "not_started": true, "resu
 // accountProblem is the reason why an account is not ready.
 type accountProblem struct{ account, reason string }
 
-// verifyWave waits until the unverified accounts are usable, monitors the watched accounts, and then marks all of them
-// as verified. usableAfter is the time from start until they were usable.
+// verifyWave waits until all unverified accounts are usable, and then monitors the accounts in watched. If both steps
+// succeed, it marks all unverified accounts as verified. usableAfter is the time from start until the accounts were
+// usable.
 func (w *adoptRun) verifyWave(watched []string, start time.Time) (usableAfter time.Duration, err error) {
 	if err := w.waitUntilUsable(w.unverifiedAccounts, start); err != nil {
 		return 0, err
@@ -60,7 +61,7 @@ func (w *adoptRun) waitUntilUsable(accounts []string, start time.Time) error {
 	}
 }
 
-// stopError returns an error that lists the problems and explains how to resume or roll back.
+// migrationStoppedError returns an error that lists the problems and explains how to resume or roll back.
 func (w *adoptRun) migrationStoppedError(summary string, problems []accountProblem) error {
 	const maxListed = 5
 	var text strings.Builder
@@ -95,7 +96,8 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 	return problems, nil
 }
 
-// notReadyReason returns a phrase that follows the account's name, or "" if the account is usable and fully cached.
+// notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if
+// the account is usable and fully cached.
 func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
@@ -120,7 +122,8 @@ func connectionLabel(a *adminv1.Account) string {
 	return a.GetState()
 }
 
-// monitorWave checks for the watch period that the accounts stay ready and that their operations succeed.
+// monitorWave polls the accounts for the duration of --watch. It returns an error if an account stops being ready or if
+// an operation on an account fails.
 func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 	for deadline := time.Now().Add(w.monitorPeriod); ; {
 		problems, err := w.findProblems(accounts)
@@ -146,7 +149,8 @@ func (w *adoptRun) monitorWave(accounts []string, start time.Time) error {
 	}
 }
 
-// checkOperations counts the mutating operations on the accounts since a time. It returns an error if one failed.
+// checkOperations counts the mutating operations on the accounts that were received after since. It returns an error if
+// one of those operations failed.
 func (w *adoptRun) checkOperations(accounts []string, since time.Time) (count int, err error) {
 	const pageSize = 1000
 	for offset := uint32(0); ; offset += pageSize {

@@ -127,7 +127,8 @@ func (m *armoryFlags) run(o *cmdutil.Options, c *cobra.Command) error {
 	return m.listWaves(o, c)
 }
 
-// loadFiles adds the contents of the files in the flags to the scope, and returns the findings about the profiles.
+// loadFiles reads the files that --kubeconfigs, --agent-config and --profile specify, and adds their contents to
+// m.scope. It returns the findings for the Armory settings in the profiles.
 func (m *armoryFlags) loadFiles() (settings []*adminv1.Finding, err error) {
 	if len(m.scope.Accounts) == 0 {
 		m.scope.Accounts = []string{"*"}

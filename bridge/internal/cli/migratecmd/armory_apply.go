@@ -64,7 +64,7 @@ func (m *armoryFlags) waitForWave(d *migrationClient, id uint64) (*adminv1.Wave,
 	}
 }
 
-// reportApply prints the current status of each account in the response.
+// printApplyResults prints the current status of each account in the response.
 func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.ApplyMigrationResponse,
 	wave *adminv1.Wave) error {
 	current := map[string]*adminv1.WaveAccount{}
@@ -74,14 +74,15 @@ func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.Ap
 	labels, failed := map[string]string{}, 0
 	for _, r := range applied.GetResults() {
 		a := current[r.GetAccount()]
-		// The account was rolled back from this wave. The bridge's reason applies: it is in another wave, or blocked.
+		// If the account was rolled back from this wave, ignore its status in the wave and keep the reason from the
+		// response. That reason explains that the account is in another wave or is blocked.
 		if a.GetTakenBack() && r.GetReason() != "" {
 			a = nil
 		}
 		switch {
 		case a != nil:
 			result, reason := accountStatus(a)
-			if r.GetDone() || a.GetNote() != "" { // Otherwise, keep the bridge's reason.
+			if r.GetDone() || a.GetNote() != "" { // Otherwise, keep the reason from the response.
 				r.Reason = reason
 			}
 			labels[r.GetAccount()] = result

@@ -48,11 +48,11 @@ func readAgentAccounts(file string, inline bool) ([]*adminv1.MigrationEntry, err
 	return entries, nil
 }
 
-// inlineAccount converts an account from an agent configuration to a definition, or returns why it cannot. The bridge
-// validates the definition.
+// inlineAccount converts an account from an agent configuration to a dynamic account definition that embeds the
+// kubeconfig. If the conversion fails, problem explains why. The bridge validates the definition.
 func inlineAccount(account map[string]any) (definition, problem string) {
 	if inCluster, _ := account["serviceAccount"].(bool); inCluster {
-		return "", "" // This is the agent's own cluster, which the agent declares.
+		return "", "" // The account is the agent's own cluster, so the agent keeps declaring it.
 	}
 	file, _ := account["kubeconfigFile"].(string)
 	if file == "" {
@@ -87,7 +87,7 @@ func readKubeconfigDir(dir string, patterns []string) (map[string]string, error)
 		return nil, cmdutil.UsageErrorf("--kubeconfigs: %v", err)
 	}
 	for _, file := range files {
-		// A mounted Secret has directories and links whose names begin with dots.
+		// Skip the directories and symbolic links that a mounted Secret adds. Their names begin with a dot.
 		if file.IsDir() || file.Name()[0] == '.' || !glob.MatchAny(patterns, file.Name()) {
 			continue
 		}

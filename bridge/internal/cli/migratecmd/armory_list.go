@@ -54,7 +54,8 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 	}
 }
 
-// wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
+// wavePatterns returns the account patterns of a wave as one string. It appends "(adopt)" if "fairlead adopt" created
+// the wave.
 func wavePatterns(w *adminv1.Wave) string {
 	patterns := w.GetAccountsAsked()
 	if len(patterns) > 0 && patterns[0] == migration.ClouddriverMarker {

@@ -15,13 +15,13 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// waveInterval is how often the accounts of a wave are polled until they are usable.
+// wavePollInterval is how often the accounts of a wave are polled until they are usable.
 const wavePollInterval = time.Second
 
 const resumeHelp = "Changes that already started continue on the bridges. Run the same command again to resume."
 
-// driver calls the migration API for one run of "adopt" or "migrate armory". The commands differ only in the accounts
-// that they select, in how they verify a wave, and in their reports.
+// migrationClient calls the migration API for one run of "adopt" or "migrate armory". The two commands differ only in
+// how they select accounts, verify a wave and print results.
 type migrationClient struct {
 	opts   *cmdutil.Options
 	cmd    *cobra.Command
@@ -65,7 +65,8 @@ func unwrapResponse[T any](response *connect.Response[T], err error) (*T, error)
 	return response.Msg, nil
 }
 
-// listAllWaves returns every wave. A migration with small waves has more of them than fit in one response.
+// listAllWaves returns every wave. It sends several requests if needed, because a migration with small waves can have
+// more waves than fit in one response.
 func (d *migrationClient) listAllWaves() ([]*adminv1.Wave, error) {
 	const pageSize = 200
 	response, err := d.listWaves(&adminv1.ListWavesRequest{Limit: pageSize})
@@ -90,7 +91,7 @@ func (d *migrationClient) listAllWaves() ([]*adminv1.Wave, error) {
 	return waves, nil
 }
 
-// reportRollback prints the result for each account. It returns an error unless all accounts were rolled back.
+// printRollbackResults prints the result for each account. It returns an error unless all accounts were rolled back.
 func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrationResponse) error {
 	list := response.GetResults()
 	failed := 0
@@ -114,7 +115,7 @@ func (d *migrationClient) printRollbackResults(response *adminv1.RollbackMigrati
 	return err
 }
 
-// waitFor blocks until timer fires or the command is interrupted.
+// waitForTimer blocks until timer fires or the command is interrupted.
 func (d *migrationClient) waitForTimer(timer <-chan time.Time) error {
 	select {
 	case <-d.cmd.Context().Done():
@@ -131,7 +132,7 @@ func (d *migrationClient) showProgress(text string) {
 	}
 }
 
-// explainInterrupted adds how to resume to the error of an interrupted command.
+// addResumeHintIfInterrupted adds instructions for resuming to err if the command was interrupted.
 func (d *migrationClient) addResumeHintIfInterrupted(err error) error {
 	if err != nil && d.opts.ExitCode(err) == cmdutil.ExitInterrupted {
 		return cmdutil.NewError(cmdutil.ExitInterrupted, "interrupted\n"+resumeHelp)
@@ -139,7 +140,7 @@ func (d *migrationClient) addResumeHintIfInterrupted(err error) error {
 	return err
 }
 
-// explainResumable is like explainInterrupted, but also covers an unreachable bridge.
+// addResumeHint adds instructions for resuming to err if the command was interrupted or the bridge is unreachable.
 func (d *migrationClient) addResumeHint(err error) error {
 	if d.opts.ExitCode(err) == cmdutil.ExitUnreachable {
 		return cmdutil.NewError(cmdutil.ExitUnreachable, err.Error()+"\n"+resumeHelp)

@@ -9,7 +9,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// verdictCounts is the number of accounts in a plan for each verdict.
+// planCounts is the number of ready, already migrated and blocked accounts in a migration plan.
 type planCounts struct{ ready, migrated, blocked int }
 
 func countPlanStatuses(plan *adminv1.PlanMigrationResponse) (counts planCounts) {
@@ -49,7 +49,8 @@ func printPlanTable(w io.Writer, plan *adminv1.PlanMigrationResponse) {
 	}
 }
 
-// verdictLabel returns a plan's verdict as it is shown in tables. JSON output keeps the released value.
+// planStatusLabel returns the table text for an account's status in a plan (the API's verdict field). JSON output keeps
+// the original value for compatibility.
 func planStatusLabel(status string) string {
 	if status == "here" {
 		return "migrated"

@@ -46,7 +46,8 @@ func migrateValuesCommand() *cobra.Command {
 	}
 }
 
-// readValues reads a file, or standard input for "-". The parser handles the text encoding.
+// readValues reads a file, or standard input for "-". It does not convert the text encoding of standard input, because
+// the YAML parser does.
 func readValues(stdin io.Reader, file string) ([]byte, error) {
 	if file != "-" {
 		return textfile.Read(file)

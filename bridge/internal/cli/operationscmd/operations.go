@@ -95,7 +95,8 @@ func Outcomes() []string {
 // maxOperations is the maximum number of operations that a bridge returns for one request.
 const maxOperations = 1000
 
-// findOperation returns the operation with an ID, or the only recent operation whose ID has that prefix.
+// findOperation returns the operation with the given ID. If there is no exact match, it searches the recent operations
+// for a unique ID that starts with id.
 func findOperation(o *cmdutil.Options, c *cobra.Command, id string) (*adminv1.Operation, error) {
 	if id == "" {
 		return nil, cmdutil.UsageErrorf("the operation ID must not be empty")
@@ -123,7 +124,7 @@ func findOperation(o *cmdutil.Options, c *cobra.Command, id string) (*adminv1.Op
 	return nil, cmdutil.UsageErrorf("operation ID %q is ambiguous; it matches %s", id, output.TruncateList(output.Names(matches, (*adminv1.Operation).GetId)))
 }
 
-// agentNames maps the instance IDs of connected agents to their names. It is nil if they could not be listed.
+// agentNames maps the instance IDs of connected agents to their names. It is nil if the agents could not be listed.
 type agentNames map[string]string
 
 func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
@@ -138,9 +139,11 @@ func lookUpAgentNames(ctx context.Context, o *cmdutil.Options) agentNames {
 	return names
 }
 
-// forOperation returns the name of the agent that ran an operation. Bridges up to 0.2.0 recorded only
-// "INSTANCE.IDENTITY". If that instance is disconnected, forOperation returns its ID, which the bridge logs with the
-// name.
+// forOperation returns the name of the agent that ran an operation.
+//
+// Bridges up to 0.2.0 recorded only "INSTANCE.IDENTITY", so forOperation looks up the name by instance ID. If the
+// instance is disconnected, forOperation returns the instance ID. The bridge's log shows that ID together with the
+// agent's name.
 func (n agentNames) forOperation(op *adminv1.Operation) string {
 	instance := op.GetAgent()
 	if i := strings.LastIndex(instance, "."); i >= 0 {
@@ -162,7 +165,8 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 	if err != nil {
 		return err
 	}
-	// This check follows the request, because a newer bridge may support more outcomes.
+	// Validate --outcome only after an empty response, because a newer bridge may support outcomes that this CLI does
+	// not.
 	if outcome := request.GetOutcome(); len(response.GetOperations()) == 0 && outcome != "" &&
 		!slices.Contains(Outcomes(), outcome) {
 		return cmdutil.UsageErrorf("--outcome: unknown outcome %q; valid outcomes are %s", outcome, strings.Join(Outcomes(), ", "))
@@ -184,7 +188,7 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 	})
 }
 
-// The history stores a dry run with the verb dryRunVerb.
+// The operation history stores a dry run as dryRunVerb, and the CLI displays it as dryRunLabel.
 const dryRunVerb, dryRunLabel = "rehearsal", "dry run"
 
 // displayVerb returns the verb to display for an operation.
@@ -195,8 +199,9 @@ func displayVerb(op *adminv1.Operation) string {
 	return op.GetVerb()
 }
 
-// displayOutcome returns an operation's outcome, and marks a success with a warning. The warning is in the reason,
-// which "operations show" and "-o wide" print.
+// displayOutcome returns the outcome to display for an operation. It appends "(with warning)" if the operation
+// succeeded with a warning. The text of the warning is in the reason field, which "operations show" and "-o wide"
+// print.
 func displayOutcome(op *adminv1.Operation) string {
 	if op.GetOutcome() == "succeeded" && op.GetReason() != "" {
 		return op.GetOutcome() + " (with warning)"

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Row writes one table row. Empty cells are printed as a dash.
+// PrintRow writes one table row. It prints empty cells as a dash.
 func PrintRow(w io.Writer, cells ...string) {
 	for i, c := range cells {
 		// Tabs and newlines would break the table, and text from agents may contain terminal control characters.

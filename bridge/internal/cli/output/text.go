@@ -1,7 +1,7 @@
 // Package output formats tables, times and lists for the CLI.
 //
-// Much of the text comes from agents and clusters, so Row, OneLine and Sanitize replace terminal control characters.
-// This package does not depend on flags or on the connection to the bridge.
+// Much of the text comes from agents and clusters, so PrintRow, OneLine and Sanitize replace terminal control
+// characters. This package does not depend on flags or on the connection to the bridge.
 package output
 
 import (
@@ -57,7 +57,7 @@ func sanitizeRune(r rune) rune {
 	return utf8.RuneError
 }
 
-// Ago formats a past time relative to now. It returns "" for nil.
+// FormatAgo formats a past time relative to now. It returns "" for nil.
 func FormatAgo(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return ""
@@ -65,7 +65,7 @@ func FormatAgo(t *timestamppb.Timestamp, now time.Time) string {
 	return humantime.Ago(t.AsTime(), now)
 }
 
-// Until formats a future time relative to now. It returns "never" for nil and "expired" for a past time.
+// FormatUntil formats a future time relative to now. It returns "never" for nil and "expired" for a past time.
 func FormatUntil(t *timestamppb.Timestamp, now time.Time) string {
 	if t == nil {
 		return "never"

@@ -34,7 +34,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 
 var secretNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$`)
 
-// pluginFiles are a certificate, its key and the CA, named as in a Kubernetes TLS Secret.
+// tlsFiles are the plugin's certificate, its key and the CA certificate. They have the same file names as in a
+// Kubernetes TLS Secret.
 type tlsFiles []struct {
 	name    string
 	content []byte
@@ -98,7 +99,8 @@ certificate's ID, run "fairlead token list". To revoke the certificate, run
 	return c
 }
 
-// checkWritable checks that dir is writable, so that no certificate is issued that cannot be saved.
+// checkWritable checks that dir is writable. The command calls it first, to avoid issuing a certificate that it cannot
+// save.
 func checkWritable(dir string) error {
 	probe, err := os.CreateTemp(dir, ".fairlead-*")
 	if err != nil {
@@ -140,8 +142,8 @@ func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, d
 	}, response.Msg.GetId(), nil
 }
 
-// write replaces each file atomically, because the running plugin reloads them. While the key and the certificate do
-// not match, the plugin keeps using the previous pair.
+// write saves the files in dir. It replaces each file atomically, because the running plugin reloads the files when
+// they change. The plugin keeps using the previous key and certificate until the new key and certificate match.
 func (files tlsFiles) write(dir string) error {
 	for _, f := range files {
 		temporary, err := os.CreateTemp(dir, ".fairlead-*") // The file has mode 0600.

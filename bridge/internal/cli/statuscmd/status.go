@@ -37,7 +37,7 @@ of all bridges.`,
 			})
 			return o.Print(c.OutOrStdout(), status, func(w io.Writer) {
 				printStatus(o, w, status, time.Now())
-				// The status is most needed when the bridge cannot list its accounts.
+				// Do not fail if the accounts cannot be listed, because users need the status most in that case.
 				if accounts, err := cmdutil.Call(o, c, cmdutil.API.ListAccounts,
 					&adminv1.ListAccountsRequest{}); err != nil {
 					output.PrintRow(w, "ACCOUNTS", "unknown ("+err.Error()+")")
@@ -51,7 +51,8 @@ of all bridges.`,
 	}
 }
 
-// printHealthSummary counts accounts by health, and names the first few of each kind that is not healthy.
+// printHealthSummary prints the number of accounts for each health value. For each value except Healthy, it also prints
+// the first few account names.
 func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 	names := map[accounthealth.Health][]string{}
 	for _, a := range accounts {

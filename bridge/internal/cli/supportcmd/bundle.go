@@ -77,8 +77,8 @@ resources, and users are not redacted.`,
 	return c
 }
 
-// collectFiles fetches the files of the bundle. Only the bridge's own support files are required; any other error is
-// recorded in place of the file's content.
+// collectFiles fetches the files of the bundle. It fails only if the GetSupport request fails. If any other request
+// fails, the file for that request contains the error message.
 func collectFiles(o *cmdutil.Options, c *cobra.Command) ([]*adminv1.SupportFile, error) {
 	client, err := o.Client()
 	if err != nil {

@@ -104,7 +104,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	var failed []error
 	var inactive []string
 	for _, a := range list.Msg.GetAccounts() {
-		// Clouddriver has no data for accounts in other states.
+		// Release only accounts in these states, because Clouddriver has no cached data for other accounts.
 		if !slices.Contains([]string{"connected", "stale", "paused"}, a.GetState()) {
 			if a.GetState() != "refused" && a.GetState() != "released" {
 				inactive = append(inactive, a.GetName())
@@ -120,8 +120,8 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		released++
 		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
 	}
-	// Clouddriver may store an inactive account with a reference to Fairlead's copy of the kubeconfig, so restore the
-	// kubeconfig. Accounts without a reference are not reported.
+	// Restore the kubeconfigs of inactive accounts. Clouddriver's account storage may hold only a reference to
+	// Fairlead's copy of the kubeconfig. An account without such a reference is not reported as a failure.
 	for batch := range slices.Chunk(inactive, 1000) {
 		response, err := client.ChangeDynamicAccounts(ctx,
 			connect.NewRequest(&adminv1.ChangeDynamicAccountsRequest{Names: batch, Change: "unseal"}))
@@ -132,7 +132,8 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 					failed = append(failed, errors.New(r.GetReason()))
 				}
 			}
-		// FailedPrecondition means that accounts.dynamic.disabled is set; --tables reports any remaining reference.
+		// Ignore FailedPrecondition, which means that accounts.dynamic.disabled is set. If a reference remains,
+		// "uninstall --tables" reports it.
 		case connect.CodeOf(err) != connect.CodeFailedPrecondition:
 			failed = append(failed, err)
 		}

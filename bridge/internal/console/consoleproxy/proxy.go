@@ -43,7 +43,7 @@ const (
 type Options struct {
 	// Port is the loopback port to listen on. If it is 0, a free port is used.
 	Port int
-	// Bridge is the base URL of the bridge's admin API, and Transport reaches it.
+	// Bridge is the base URL of the bridge's admin API. Transport sends the requests to that URL.
 	Bridge    *url.URL
 	Transport http.RoundTripper
 	// Token returns the token to log in with. It is called again when the bridge's session has expired.
@@ -63,7 +63,8 @@ type Proxy struct {
 	cookieName string
 
 	mu sync.Mutex
-	// code is the unused login code, and session is the value of the browser's cookie. Exactly one is set.
+	// loginCode is the one-time code in the login URL, and is set while no browser is logged in. sessionID is the value
+	// of the browser's cookie, and is set after the login. Exactly one of the two fields is set.
 	loginCode, sessionID string
 }
 
@@ -113,7 +114,8 @@ func (p *Proxy) Run(ctx context.Context) error {
 	return httplimits.Serve(ctx, server, p.listener, maxConnections, shutdownTimeout, nil)
 }
 
-// requireLocalHost rejects pages of other sites whose DNS name resolves to the loopback address.
+// requireLocalHost rejects requests whose Host header is not 127.0.0.1 or localhost. This blocks DNS rebinding, in
+// which another site's name resolves to the loopback address.
 func requireLocalHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if host := (&url.URL{Host: r.Host}).Hostname(); host != "127.0.0.1" && host != "localhost" {
@@ -126,7 +128,8 @@ func requireLocalHost(next http.Handler) http.Handler {
 
 func (p *Proxy) requireSession(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Pages on other local ports are "same-site", so the browser sends the cookie with their requests.
+		// Reject requests from other origins even if they have the cookie. Pages on other local ports count as
+		// "same-site", so the browser sends the cookie with their requests.
 		switch site := r.Header.Get("Sec-Fetch-Site"); {
 		case site != "" && site != "none" && site != "same-origin":
 			showMessage(w, http.StatusForbidden, "Other sites cannot open the console. Enter the address directly.")
@@ -154,7 +157,7 @@ func matchesSecret(presented, secret string) bool {
 	return secret != "" && subtle.ConstantTimeCompare([]byte(presented), []byte(secret)) == 1
 }
 
-// redeem exchanges the login code for a session. It returns "" if the code is wrong or was already used.
+// redeemLoginCode exchanges the login code for a session ID. It returns "" if the code is wrong or was already used.
 func (p *Proxy) redeemLoginCode(code string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +179,8 @@ func (p *Proxy) handleLogin(w http.ResponseWriter, r *http.Request) {
 			`This link is invalid or was already used. Run "fairlead console" again to get a new link.`)
 		return
 	}
-	// After an HTTP redirect the navigation would still be cross-site, and the browser would withhold the cookie.
+	// Redirect with an HTML page. After an HTTP redirect, the browser would still treat the navigation as cross-site
+	// and would not send the cookie.
 	writePage(w, http.StatusOK, RedirectPage(console.Path))
 }
 
@@ -189,8 +193,9 @@ func (p *Proxy) handleLogout(w http.ResponseWriter, _ *http.Request) {
 	showMessage(w, http.StatusOK, "You are logged out. To log in again, open the new link in your terminal.")
 }
 
-// rewrite addresses a request to the bridge. It keeps the headers that the console's own CSRF check uses: the proxy's
-// origin becomes the bridge's origin, and any other origin stays foreign.
+// rewriteRequest directs a request to the bridge. It keeps the headers that the console's CSRF check uses. If the
+// Origin header names the proxy, rewriteRequest replaces it with the bridge's origin. Any other origin is left
+// unchanged, so the console treats the request as cross-origin.
 func (p *Proxy) rewriteRequest(r *httputil.ProxyRequest) {
 	r.SetURL(p.options.Bridge)
 	if r.In.Header.Get("Origin") == "http://"+r.In.Host {
@@ -199,7 +204,8 @@ func (p *Proxy) rewriteRequest(r *httputil.ProxyRequest) {
 	r.Out.Header.Del("Authorization")
 }
 
-// bufferBody makes a request's body readable again, for a request that the bridge did not act on.
+// bufferBody reads the request body into memory, so that the request can be resent after the session with the bridge
+// has expired.
 func bufferBody(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		content, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limits.RequestBytes))

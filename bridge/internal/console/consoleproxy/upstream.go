@@ -22,7 +22,7 @@ const (
 var ErrTokenRejected = errors.New("the bridge rejected the token; it may have expired or been revoked, " +
 	"or the bridge is too old to have a console")
 
-// upstream is a transport that holds the session with the bridge's console.
+// sessionTransport is an http.RoundTripper that stays logged in to the bridge's console.
 type sessionTransport struct {
 	bridgeURL *url.URL
 	transport http.RoundTripper
@@ -30,8 +30,8 @@ type sessionTransport struct {
 	cookies   atomic.Pointer[[]*http.Cookie]
 }
 
-// RoundTrip sends a request with the session cookie. The console redirects to its login page before it acts on a
-// request, so that request can be resent with a new session.
+// RoundTrip sends a request with the session cookie. If the console redirects to its login page, RoundTrip logs in
+// again and resends the request once. Resending is safe, because the console redirects before it acts on a request.
 func (u *sessionTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := u.send(request.Clone(request.Context()))
 	if err != nil || !redirectsToLogin(response) {
@@ -54,7 +54,8 @@ func (u *sessionTransport) RoundTrip(request *http.Request) (*http.Response, err
 	return response, err
 }
 
-// send replaces the request's cookies, and removes those of the response.
+// send sends a request with the bridge's session cookie instead of the browser's cookies. It removes Set-Cookie from
+// the response, so that the browser never receives the bridge's cookie.
 func (u *sessionTransport) send(request *http.Request) (*http.Response, error) {
 	request.Header.Del("Cookie")
 	for _, cookie := range *u.cookies.Load() {
@@ -72,7 +73,8 @@ func redirectsToLogin(response *http.Response) bool {
 	return response.StatusCode == http.StatusSeeOther && path == loginPath
 }
 
-// logIn starts a session. It tries twice, because the token may be from a pod that has just been replaced.
+// logIn starts a session with the bridge's console. It retries once if the token is rejected, because the token may be
+// from a pod that has just been replaced.
 func (u *sessionTransport) logIn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
