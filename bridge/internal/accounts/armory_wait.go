@@ -34,15 +34,15 @@ func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account)
 	}
 	r.mu.Lock()
 	r.paused[name] = time.Now()
-	r.waiting[name] = r.paused[name]
-	r.localWrites++
+	r.waitingForArmory[name] = r.paused[name]
+	r.writeSeq++
 	r.mu.Unlock()
 	r.opts.Log.Warn("account is not cached yet because the Armory Scale Agent still serves it", "account", name)
 	return nil
 }
 
 // endArmoryWaits resumes the accounts that the Armory Scale Agent no longer serves.
-func (r *Registry) endArmoryWaits(ctx context.Context) error {
+func (r *Registry) resumeArmoryPausedAccounts(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(r.WaitingForArmory()))
 	if len(names) == 0 {
 		return nil
@@ -59,12 +59,12 @@ func (r *Registry) endArmoryWaits(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	for _, name := range names {
-		if _, isWaiting := r.waiting[name]; isWaiting { // False if a user has paused the account since.
-			delete(r.waiting, name)
+		if _, isWaiting := r.waitingForArmory[name]; isWaiting { // False if a user has paused the account since.
+			delete(r.waitingForArmory, name)
 			delete(r.paused, name)
 		}
 	}
-	r.localWrites++
+	r.writeSeq++
 	r.mu.Unlock()
 	r.opts.Log.Info("starting to cache accounts that the Armory Scale Agent no longer serves",
 		"accounts", len(names))
@@ -80,5 +80,5 @@ func (r *Registry) isPluginActive() bool {
 func (r *Registry) WaitingForArmory() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.waiting)
+	return maps.Clone(r.waitingForArmory)
 }

@@ -18,27 +18,27 @@ import (
 // correct agent restarts.
 
 // conflictKey identifies an agent instance and the account that it declared.
-type conflictKey struct{ account, instance string }
+type clusterConflictKey struct{ account, instance string }
 
 // maxConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected agents
 // stay rejected until they declare their accounts again.
-const maxConflicts = 10_000
+const maxClusterConflicts = 10_000
 
 // checkClusterBinding returns the reason to reject a declaration whose name is bound to another cluster, and records
 // the conflict. It returns "" if there is no conflict.
 func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key := conflictKey{d.GetName(), agent.GetInstance()}
+	key := clusterConflictKey{d.GetName(), agent.GetInstance()}
 	existing := r.accounts[key.account]
 	if existing == nil || matchesBinding(existing.Declared, d) {
-		delete(r.conflicts, key)
+		delete(r.clusterConflicts, key)
 		return ""
 	}
-	if len(r.conflicts) >= maxConflicts {
-		clear(r.conflicts)
+	if len(r.clusterConflicts) >= maxClusterConflicts {
+		clear(r.clusterConflicts)
 	}
-	r.conflicts[key] = d
+	r.clusterConflicts[key] = d
 	return fmt.Sprintf("name: account %q already belongs to a different cluster, declared by agent %s (existing cluster %s, this cluster %s); choose another name. "+
 		`To reassign the name to this cluster, stop the agents that use it for the other cluster and run "fairlead account remove %s --yes"`,
 		key.account, existing.Agent, formatCluster(existing.Declared.GetCluster()), formatCluster(d.GetCluster()),
@@ -49,14 +49,14 @@ func (r *Registry) checkClusterBinding(agent *linkv1.Agent, d *linkv1.Account) s
 func (r *Registry) HasClusterConflict(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.conflicts[conflictKey{name, instance}] != nil
+	return r.clusterConflicts[clusterConflictKey{name, instance}] != nil
 }
 
 // IsConflictResolved reports whether an agent's declaration was rejected for a cluster conflict that no longer exists.
 func (r *Registry) IsConflictResolved(name, instance string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d := r.conflicts[conflictKey{name, instance}]
+	d := r.clusterConflicts[clusterConflictKey{name, instance}]
 	if d == nil || r.removing[name] {
 		return false
 	}
@@ -75,7 +75,7 @@ func matchesBinding(bound, d *linkv1.Account) bool {
 
 // bindCluster returns the declaration to store. It preserves the existing binding if the agent reports no cluster, or
 // has not read the cluster's UID yet.
-func (r *Registry) bindCluster(d *linkv1.Account) *linkv1.Account {
+func (r *Registry) withClusterBinding(d *linkv1.Account) *linkv1.Account {
 	r.mu.Lock()
 	var bound []string
 	if a := r.accounts[d.GetName()]; a != nil {
@@ -99,7 +99,7 @@ func (r *Registry) bindCluster(d *linkv1.Account) *linkv1.Account {
 
 // loadUnknown reads declared accounts that are not in memory from the database, because a declaration that another
 // bridge just accepted also binds the name. If the query fails, it returns the names that it could not verify.
-func (r *Registry) loadUnknown(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
+func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
 	err error) {
 	var unknown []string
 	r.mu.Lock()
@@ -127,8 +127,8 @@ func (r *Registry) loadUnknown(ctx context.Context, declared []*linkv1.Account) 
 		if err != nil {
 			continue // poll logs the error.
 		}
-		r.localWrites++ // A concurrent poll may have missed this row.
-		a.lastWrite = r.localWrites
+		r.writeSeq++ // A concurrent poll may have missed this row.
+		a.lastWriteSeq = r.writeSeq
 		r.put(row.Name, a)
 	}
 	return unverified, nil

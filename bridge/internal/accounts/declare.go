@@ -37,7 +37,7 @@ type Scope interface {
 // dynamicAccounts decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
 func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, dynamicAccounts DynamicAccounts,
 	declared []*linkv1.Account) ([]*linkv1.AccountVerdict, error) {
-	unverified, dbErr := r.loadUnknown(ctx, declared)
+	unverified, dbErr := r.loadMissingAccounts(ctx, declared)
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(declared))
 	seen := map[string]string{}
 	for _, d := range declared {
@@ -66,7 +66,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		if reason == "" {
 			seen[store.FoldName(d.GetName())] = d.GetName()
 			var err error
-			merged := policy.applyTo(withAgentZone(agent, r.bindCluster(d)))
+			merged := policy.applyTo(withAgentZone(agent, r.withClusterBinding(d)))
 			if reason, err = r.storeDeclaration(ctx, agent, scope.Subject(), dynamicAccounts, merged); err != nil {
 				dbErr = err
 				continue
@@ -123,15 +123,16 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 		return "", nil
 	}
 	next := &accountEntry{
-		Account: Account{Declared: proto.CloneOf(d), Agent: declaredBy},
-		owner:   identity,
-		bytes:   proto.Size(d),
+		Account:          Account{Declared: proto.CloneOf(d), Agent: declaredBy},
+		owner:            identity,
+		declarationBytes: proto.Size(d),
 	}
 	previousBytes := 0
 	if existing != nil {
-		previousBytes, next.owner = existing.bytes, cmp.Or(existing.owner, identity) // The first owner is permanent.
+		// The first owner is permanent.
+		previousBytes, next.owner = existing.declarationBytes, cmp.Or(existing.owner, identity)
 	}
-	if reason := r.checkLimits(next.owner, existing == nil, next.bytes-previousBytes); reason != "" {
+	if reason := r.checkLimits(next.owner, existing == nil, next.declarationBytes-previousBytes); reason != "" {
 		return reason, nil
 	}
 	if existing == nil {
@@ -175,8 +176,8 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.localWrites++
-	next.revision, next.lastWrite = revision, r.localWrites
+	r.writeSeq++
+	next.revision, next.lastWriteSeq = revision, r.writeSeq
 	if existing != nil {
 		next.Facts, next.LastSeen = existing.Facts, existing.LastSeen
 	}
@@ -270,7 +271,7 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 	if found, err = r.opts.Store.MarkRemoving(ctx, name); err != nil || !found {
 		return 0, found, err
 	}
-	r.notifyLeaving(name)
+	r.notifyRemovalListener(name)
 	r.mu.Lock()
 	r.drop(name)
 	r.removing[name] = true

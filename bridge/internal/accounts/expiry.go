@@ -48,7 +48,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 func (r *Registry) expiredAccounts(now time.Time) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.opts.RemoveAfter <= 0 || !r.complete || now.Sub(r.opts.Directory.PollingSince()) < min(expiryWarmupPeriod,
+	if r.opts.RemoveAfter <= 0 || !r.loaded || now.Sub(r.opts.Directory.PollingSince()) < min(expiryWarmupPeriod,
 		r.opts.RemoveAfter) {
 		return nil
 	}

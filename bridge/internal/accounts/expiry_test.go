@@ -42,7 +42,7 @@ func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 	newRegistry := func(removeAfter time.Duration) (*Registry, *fakeDirectory) {
 		d := &fakeDirectory{localAccount: "served", remoteAccount: "elsewhere", pollingSince: now.Add(-2 * time.Hour)}
 		r := New(Options{RemoveAfter: removeAfter, Directory: d, Log: slog.New(slog.DiscardHandler)})
-		r.complete = true
+		r.loaded = true
 		for name, disconnectedFor := range map[string]time.Duration{"long-gone": 30 * time.Hour, "gone": 2 * time.Hour,
 			"never-seen": 0, "served": 30 * time.Hour, "elsewhere": 30 * time.Hour, "released": 30 * time.Hour} {
 			a := &accountEntry{Account: Account{Declared: &linkv1.Account{Name: name}}}
@@ -67,7 +67,7 @@ func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 		t.Errorf("a bridge that just started would remove %v", names)
 	}
 	startingDir.pollingSince = now.Add(-2 * time.Hour)
-	starting.complete = false
+	starting.loaded = false
 	if names := starting.expiredAccounts(now); names != nil {
 		t.Errorf("a bridge with an incomplete list would remove %v", names)
 	}

@@ -10,8 +10,8 @@ import (
 
 const (
 	// holdTTL is how long a hold lasts without renewal, and holdRenewInterval is how often it is renewed.
-	holdTTL           = time.Minute
-	holdRenewInterval = 20 * time.Second
+	cleanupLockTTL           = time.Minute
+	cleanupLockRenewInterval = 20 * time.Second
 )
 
 // HoldNew blocks the first attach of new accounts on all bridges until ctx is done. It calls onHeld once the registry
@@ -22,7 +22,7 @@ const (
 // hold is then left to expire.
 func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) error) error {
 	holder := rand.Text() // One row per hold: several Clouddrivers can share a bridge.
-	if err := r.opts.Store.BlockNewAccounts(ctx, holder, holdTTL); err != nil {
+	if err := r.opts.Store.BlockNewAccounts(ctx, holder, cleanupLockTTL); err != nil {
 		return err
 	}
 	defer func() {
@@ -44,14 +44,14 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 		return fmt.Errorf("account %q was released to Clouddriver less than %s ago, and Clouddriver may not have loaded it yet",
 			account, handoverPeriod)
 	}
-	leaving, err := r.removingAccounts(ctx)
+	leaving, err := r.loadAccountsBeingRemoved(ctx)
 	if err != nil {
 		return err
 	}
 	if err := onHeld(leaving); err != nil {
 		return err
 	}
-	ticker := time.NewTicker(holdRenewInterval)
+	ticker := time.NewTicker(cleanupLockRenewInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -59,14 +59,14 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 			return nil
 		case <-ticker.C:
 		}
-		if err := r.opts.Store.BlockNewAccounts(ctx, holder, holdTTL); err != nil {
+		if err := r.opts.Store.BlockNewAccounts(ctx, holder, cleanupLockTTL); err != nil {
 			r.opts.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
 		}
 	}
 }
 
 // removingAccounts reads the accounts whose rows any bridge is deleting. List no longer returns these accounts.
-func (r *Registry) removingAccounts(ctx context.Context) ([]Account, error) {
+func (r *Registry) loadAccountsBeingRemoved(ctx context.Context) ([]Account, error) {
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
 	if err != nil {
 		return nil, err

@@ -23,10 +23,10 @@ type Limits struct {
 }
 
 // usage is the amount that a set of accounts counts toward the limits.
-type usage struct{ accounts, bytes int }
+type quotaUsage struct{ accounts, bytes int }
 
-func (u usage) add(a *accountEntry, sign int) usage {
-	return usage{u.accounts + sign, u.bytes + sign*a.bytes}
+func (u quotaUsage) add(a *accountEntry, sign int) quotaUsage {
+	return quotaUsage{u.accounts + sign, u.bytes + sign*a.declarationBytes}
 }
 
 // updateUsage adds an account to the usage if sign is 1, and subtracts it if sign is -1. The caller must hold r.mu.
@@ -65,7 +65,7 @@ func (r *Registry) checkLimits(identity string, isNew bool, addedBytes int) (rea
 		if limit.maxValue == 0 || limit.newValue <= limit.maxValue || limit.newAccountsOnly && !isNew {
 			continue
 		}
-		r.overLimit.WithLabelValues(limit.key).Inc()
+		r.overLimitCounter.WithLabelValues(limit.key).Inc()
 		return fmt.Sprintf("limit exceeded: %s would have %d %s, but %s is %d; "+
 			`remove unused accounts with "fairlead account remove", or raise %[4]s on every bridge`,
 			limit.subject, limit.newValue, limit.unit, limit.key, limit.maxValue)
@@ -92,7 +92,7 @@ func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 
 // ownerKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account. Older
 // bridges ignore it.
-const ownerKey = "@broughtBy"
+const ownerJSONKey = "@broughtBy"
 
 // encodeDeclaration returns the JSON to store for a declaration and its owner.
 func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
@@ -105,14 +105,14 @@ func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
 		return "", err
 	}
 	// The object is never empty, because a declaration always has a name.
-	return strings.TrimSuffix(string(text), "}") + `,"` + ownerKey + `":` + string(value) + "}", nil
+	return strings.TrimSuffix(string(text), "}") + `,"` + ownerJSONKey + `":` + string(value) + "}", nil
 }
 
 // decodeOwner returns the identity that first declared the account, or "" if it was not recorded.
 func decodeOwner(declaration string) string {
 	var row map[string]json.RawMessage
 	var identity string
-	if json.Unmarshal([]byte(declaration), &row) != nil || json.Unmarshal(row[ownerKey], &identity) != nil {
+	if json.Unmarshal([]byte(declaration), &row) != nil || json.Unmarshal(row[ownerJSONKey], &identity) != nil {
 		return ""
 	}
 	return identity

@@ -20,8 +20,8 @@ func (r *Registry) Pause(ctx context.Context, name string) (found bool, err erro
 	if _, known := r.paused[name]; !known {
 		r.paused[name] = time.Now()
 	}
-	delete(r.waiting, name)
-	r.localWrites++
+	delete(r.waitingForArmory, name)
+	r.writeSeq++
 	r.mu.Unlock()
 	r.opts.Log.Info("account caching paused", "account", name)
 	return true, nil
@@ -34,8 +34,8 @@ func (r *Registry) unpause(ctx context.Context, name string) (found bool, err er
 	}
 	r.mu.Lock()
 	delete(r.paused, name)
-	delete(r.waiting, name)
-	r.localWrites++
+	delete(r.waitingForArmory, name)
+	r.writeSeq++
 	r.mu.Unlock()
 	r.opts.Log.Info("account caching resumed", "account", name)
 	return true, nil
@@ -52,7 +52,7 @@ func (r *Registry) Paused() map[string]time.Time {
 func (r *Registry) PauseReason(name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, isWaiting := r.waiting[name]; isWaiting {
+	if _, isWaiting := r.waitingForArmory[name]; isWaiting {
 		return "the Armory Scale Agent still serves the account"
 	}
 	if _, paused := r.paused[name]; paused {

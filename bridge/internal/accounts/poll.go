@@ -15,7 +15,7 @@ const (
 	// pollInterval is how often a bridge polls the database for changes by other bridges.
 	pollInterval = 2 * time.Second
 	// removalInterval is how often a bridge checks for removals that a dead bridge left unfinished.
-	removalInterval = time.Minute
+	removalCheckInterval = time.Minute
 	// tombstoneTTL is how long the row of a removed account is kept, so that every bridge sees the removal.
 	tombstoneTTL = 2*pollInterval + time.Second
 	// findTimeout limits the database lookup of an unknown account.
@@ -28,10 +28,12 @@ func (r *Registry) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	follow := r.opts.Directory.Poll
 	group.Go(func() error { return follow(ctx, pollInterval, "accounts", r.poll) })
-	group.Go(func() error { return follow(ctx, removalInterval, "removals", r.resumeRemovals) })
+	group.Go(func() error { return follow(ctx, removalCheckInterval, "removals", r.resumeRemovals) })
 	group.Go(func() error { return follow(ctx, pollInterval, "removals", r.purgeTombstones) })
 	group.Go(func() error { return follow(ctx, expiryInterval, "grace", r.removeExpired) })
-	group.Go(func() error { return follow(ctx, armoryPollInterval, "accounts that wait", r.endArmoryWaits) })
+	group.Go(func() error {
+		return follow(ctx, armoryPollInterval, "accounts that wait", r.resumeArmoryPausedAccounts)
+	})
 	return group.Wait()
 }
 
@@ -65,7 +67,7 @@ func (r *Registry) Find(ctx context.Context, name string) (Account, bool) {
 func (r *Registry) pollLocked(ctx context.Context) error {
 	startedAt := time.Now()
 	r.mu.Lock()
-	writesBefore, edits, needsDirectory := r.localWrites, r.edits, !r.complete
+	writesBefore, edits, needsDirectory := r.writeSeq, r.memoryVersion, !r.loaded
 	r.mu.Unlock()
 	// Read releases before accounts, so that an account that disappeared because of a release is seen as released.
 	releases, err := r.opts.Store.ReleasedAccounts(ctx)
@@ -81,35 +83,35 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 		return err
 	}
 	// Skip the merge if possible: there can be thousands of accounts, and they rarely change.
-	unchanged := !needsDirectory && r.lastMerge.digest == r.digest && r.lastMerge.localWrites == writesBefore &&
-		r.lastMerge.edits == edits && maps.Equal(r.lastMerge.releases, releases)
+	unchanged := !needsDirectory && r.lastMerge.digest == r.revisionsDigest && r.lastMerge.writeSeq == writesBefore &&
+		r.lastMerge.memoryVersion == edits && maps.Equal(r.lastMerge.releases, releases)
 	if !unchanged {
-		if edits, err = r.merge(ctx, writesBefore, needsDirectory, revisions, releases); err != nil {
+		if edits, err = r.mergeFromDatabase(ctx, writesBefore, needsDirectory, revisions, releases); err != nil {
 			return err
 		}
-		r.lastMerge = mergeState{r.digest, writesBefore, edits, releases}
+		r.lastMerge = lastMergeInputs{r.revisionsDigest, writesBefore, edits, releases}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.localWrites == writesBefore {
+	if r.writeSeq == writesBefore {
 		r.setReleases(releases)
-		r.paused, r.waiting = toTimes(paused), toTimes(waiting)
+		r.paused, r.waitingForArmory = toTimes(paused), toTimes(waiting)
 	}
 	r.lastPollStart = startedAt
 	return nil
 }
 
 // mergeState records the inputs of the last merge.
-type mergeState struct {
+type lastMergeInputs struct {
 	digest string
 	// localWrites and edits are the values of the registry's counters at that merge.
-	localWrites, edits uint64
-	releases           map[string]int64
+	writeSeq, memoryVersion uint64
+	releases                map[string]int64
 }
 
 // merge updates the registry from the database and returns the new value of r.edits. The caller must hold r.pollMu.
-func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirectory bool, revisions map[string]uint64,
-	releases map[string]int64) (edits uint64, err error) {
+func (r *Registry) mergeFromDatabase(ctx context.Context, writesBefore uint64, needsDirectory bool,
+	revisions map[string]uint64, releases map[string]int64) (edits uint64, err error) {
 	var changedNames []string
 	r.mu.Lock()
 	for name, revision := range revisions {
@@ -135,12 +137,12 @@ func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirector
 // caller must hold r.pollMu.
 func (r *Registry) readRevisions(ctx context.Context) (map[string]uint64, error) {
 	digest, err := r.opts.Store.AccountsDigest(ctx)
-	if err != nil || digest == r.digest {
+	if err != nil || digest == r.revisionsDigest {
 		return r.revisions, err
 	}
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
 	if err == nil {
-		r.revisions, r.digest = revisions, digest
+		r.revisions, r.revisionsDigest = revisions, digest
 	}
 	return revisions, err
 }
@@ -152,13 +154,14 @@ func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint
 	r.mu.Lock()
 	for name, existing := range r.accounts {
 		revision, exists := revisions[name]
-		if _, released := releases[name]; exists && revision == 0 && !released && existing.lastWrite <= writesBefore {
+		if _, released := releases[name]; exists && revision == 0 && !released &&
+			existing.lastWriteSeq <= writesBefore {
 			leaving = append(leaving, name)
 		}
 	}
 	r.mu.Unlock()
 	for _, name := range leaving {
-		r.notifyLeaving(name)
+		r.notifyRemovalListener(name)
 	}
 }
 
@@ -168,7 +171,7 @@ func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, r
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, existing := range r.accounts {
-		if revisions[name] == 0 && existing.lastWrite <= writesBefore {
+		if revisions[name] == 0 && existing.lastWriteSeq <= writesBefore {
 			r.drop(name)
 		}
 	}
@@ -183,11 +186,11 @@ func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, r
 		}
 		r.put(row.Name, a)
 	}
-	if !r.complete {
-		r.complete = true
+	if !r.loaded {
+		r.loaded = true
 		r.notifyChangedLocked()
 	}
-	return r.edits
+	return r.memoryVersion
 }
 
 // resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are alive, one of
@@ -201,15 +204,15 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 		return err
 	}
 	r.mu.Lock()
-	previous, onlyBridge := r.unfinished, len(r.opts.Directory.OtherBridges()) == 0
-	r.unfinished = map[string]bool{}
+	previous, onlyBridge := r.unfinishedRemovals, len(r.opts.Directory.OtherBridges()) == 0
+	r.unfinishedRemovals = map[string]bool{}
 	var due []string
 	for name, revision := range revisions {
 		_, released := r.released[name]
 		if _, hasTombstone := r.tombstones[name]; revision != 0 && !released || r.removing[name] || hasTombstone {
 			continue
 		}
-		r.unfinished[name] = true
+		r.unfinishedRemovals[name] = true
 		if onlyBridge || previous[name] {
 			due = append(due, name)
 		}

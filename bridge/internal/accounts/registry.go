@@ -101,43 +101,43 @@ type Options struct {
 type Registry struct {
 	opts Options
 	// overLimit counts the declarations that were rejected because of Limits.
-	overLimit *prometheus.CounterVec
+	overLimitCounter *prometheus.CounterVec
 	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
 	pollMu sync.Mutex
 	// revisions and their digest are from the last poll. pollMu guards them and lastMerge.
-	revisions map[string]uint64
-	digest    string
-	lastMerge mergeState
+	revisions       map[string]uint64
+	revisionsDigest string
+	lastMerge       lastMergeInputs
 	// lastPollStart is when the last successful poll started. pollMu guards it.
 	lastPollStart time.Time
 
 	mu sync.Mutex
 	// onLeaving is the listener that OnLeaving registered, or nil.
-	onLeaving func(account string)
-	accounts  map[string]*accountEntry
+	removalListener func(account string)
+	accounts        map[string]*accountEntry
 	// totalUsage is the usage of all accounts, and usageByOwner is the usage of each identity.
-	totalUsage   usage
-	usageByOwner map[string]usage
-	complete     bool
-	revision     uint64
+	totalUsage   quotaUsage
+	usageByOwner map[string]quotaUsage
+	loaded       bool
+	listRevision uint64
 	changed      chan struct{}
 	// localWrites counts the changes that this bridge made.
-	localWrites uint64
+	writeSeq uint64
 	// edits counts how often an in-memory account was replaced or dropped.
-	edits uint64
+	memoryVersion uint64
 	// released maps the accounts that Clouddriver polls itself to the time of their release.
 	released map[string]time.Time
 	// paused maps the accounts whose caching is paused to the start of the pause.
 	paused map[string]time.Time
 	// waiting holds the paused accounts that the Armory Scale Agent still serves.
-	waiting map[string]time.Time
+	waitingForArmory map[string]time.Time
 	// conflicts holds the declarations that were rejected because their name is bound to another cluster.
-	conflicts map[conflictKey]*linkv1.Account
+	clusterConflicts map[clusterConflictKey]*linkv1.Account
 	// removing holds the accounts that this bridge is removing.
 	removing map[string]bool
 	// unfinished holds the removals and releases by other bridges that were incomplete in the last pass of
 	// resumeRemovals.
-	unfinished map[string]bool
+	unfinishedRemovals map[string]bool
 	// tombstones maps removed accounts that still have a row to the time of their removal. See purgeTombstones.
 	tombstones map[string]time.Time
 }
@@ -146,26 +146,26 @@ type Registry struct {
 // directory tracks them. Declared and Facts are replaced, never modified.
 type accountEntry struct {
 	Account
-	owner     string // identity that first declared the account, or ""
-	bytes     int    // size of the declaration
-	revision  uint64 // revision of the database row
-	lastWrite uint64 // Registry.localWrites at this bridge's last change
+	owner            string // identity that first declared the account, or ""
+	declarationBytes int    // size of the declaration
+	revision         uint64 // revision of the database row
+	lastWriteSeq     uint64 // Registry.localWrites at this bridge's last change
 }
 
 // New returns an empty registry. Run loads the accounts.
 func New(opts Options) *Registry {
 	return &Registry{
-		opts:         opts,
-		overLimit:    newOverLimitCounter(opts.Metrics),
-		usageByOwner: map[string]usage{},
-		accounts:     map[string]*accountEntry{},
-		changed:      make(chan struct{}),
-		removing:     map[string]bool{},
-		tombstones:   map[string]time.Time{},
-		released:     map[string]time.Time{},
-		paused:       map[string]time.Time{},
-		waiting:      map[string]time.Time{},
-		conflicts:    map[conflictKey]*linkv1.Account{},
+		opts:             opts,
+		overLimitCounter: newOverLimitCounter(opts.Metrics),
+		usageByOwner:     map[string]quotaUsage{},
+		accounts:         map[string]*accountEntry{},
+		changed:          make(chan struct{}),
+		removing:         map[string]bool{},
+		tombstones:       map[string]time.Time{},
+		released:         map[string]time.Time{},
+		paused:           map[string]time.Time{},
+		waitingForArmory: map[string]time.Time{},
+		clusterConflicts: map[clusterConflictKey]*linkv1.Account{},
 	}
 }
 
@@ -173,13 +173,13 @@ func New(opts Options) *Registry {
 func (r *Registry) OnLeaving(f func(account string)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.onLeaving = f
+	r.removalListener = f
 }
 
 // notifyLeaving calls the OnLeaving listener for an account that is about to be removed.
-func (r *Registry) notifyLeaving(account string) {
+func (r *Registry) notifyRemovalListener(account string) {
 	r.mu.Lock()
-	listener := r.onLeaving
+	listener := r.removalListener
 	r.mu.Unlock()
 	if listener != nil {
 		listener(account)
@@ -225,7 +225,7 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 		all = append(all, r.withSessions(a))
 	}
 	slices.SortFunc(all, func(a, b Account) int { return cmp.Compare(a.Declared.GetName(), b.Declared.GetName()) })
-	return all, strconv.FormatUint(r.revision, 10), r.complete
+	return all, strconv.FormatUint(r.listRevision, 10), r.loaded
 }
 
 // Get returns the account with the given name.
@@ -250,7 +250,7 @@ func (r *Registry) Has(name string) bool {
 func (r *Registry) IsComplete() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.complete
+	return r.loaded
 }
 
 // Changed returns a channel that is closed at the next change that is visible to Clouddriver.
@@ -269,7 +269,7 @@ func (r *Registry) NotifyChanged() {
 
 // notifyChangedLocked increments the revision and wakes watchers. The caller must hold r.mu.
 func (r *Registry) notifyChangedLocked() {
-	r.revision++
+	r.listRevision++
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -303,7 +303,7 @@ func (r *Registry) put(name string, next *accountEntry) {
 		r.updateUsage(previous, -1)
 	}
 	r.updateUsage(next, 1)
-	r.edits++
+	r.memoryVersion++
 	r.accounts[name] = next
 	r.notifyCache(name, next.Declared)
 	if hasVisibleChange(previous, next) {
@@ -315,7 +315,7 @@ func (r *Registry) put(name string, next *accountEntry) {
 func (r *Registry) drop(name string) {
 	if a := r.accounts[name]; a != nil {
 		r.updateUsage(a, -1)
-		r.edits++
+		r.memoryVersion++
 		delete(r.accounts, name)
 		r.notifyCache(name, nil)
 		r.notifyChangedLocked()
@@ -355,6 +355,6 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 	if row.LastSeen > 0 {
 		a.LastSeen = time.UnixMilli(row.LastSeen)
 	}
-	a.Declared.Name, a.bytes = row.Name, proto.Size(a.Declared)
+	a.Declared.Name, a.declarationBytes = row.Name, proto.Size(a.Declared)
 	return a, nil
 }

@@ -34,7 +34,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	r.mu.Lock()
 	if _, known := r.released[name]; !known {
 		r.released[name] = time.Now()
-		r.localWrites++
+		r.writeSeq++
 		r.notifyChangedLocked()
 	}
 	r.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 		return deleted, true, fmt.Errorf("account %q was not released because it was resumed during the release; its agent still serves the account",
 			name)
 	}
-	if err := r.awaitCleanup(ctx, name); err != nil {
+	if err := r.awaitClouddriverCleanup(ctx, name); err != nil {
 		return deleted, true, err
 	}
 	more, _, err := r.Remove(ctx, name)
@@ -60,7 +60,7 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 // awaitCleanup waits for a running Clouddriver cleanup to finish (see HoldNew). That cleanup uses the caching agents
 // that existed when it started, so it would delete the rows of the new caching agents for this account. The next
 // cleanup waits until those are loaded.
-func (r *Registry) awaitCleanup(ctx context.Context, name string) error {
+func (r *Registry) awaitClouddriverCleanup(ctx context.Context, name string) error {
 	for start := time.Now(); ; {
 		held, err := r.opts.Store.HandOverAccount(ctx, name)
 		if err != nil || !held {
@@ -103,7 +103,7 @@ func (r *Registry) Resume(ctx context.Context, name string) (found bool, err err
 	}
 	r.mu.Lock()
 	delete(r.released, name)
-	r.localWrites++
+	r.writeSeq++
 	r.notifyChangedLocked()
 	r.mu.Unlock()
 	r.opts.Log.Info("account resumed", "account", name)

@@ -72,7 +72,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 		result := a.copyAccount(r.Context(), req)
 		seen[req.Name] = result
-		if result.GetCode() == dynamicapi.CodeUnknown {
+		if result.GetCode() == dynamicapi.CodeNotFound {
 			notFound = append(notFound, result)
 			continue
 		}
@@ -104,7 +104,7 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 	case err != nil:
 		return dynamicapi.WithError(result, err)
 	case original == nil:
-		result.Code, result.Reason = dynamicapi.CodeUnknown,
+		result.Code, result.Reason = dynamicapi.CodeNotFound,
 			"account not found in Clouddriver's storage or configuration; "+
 				"use POST /armory/accounts/dynamic to create it from a full definition"
 		return result

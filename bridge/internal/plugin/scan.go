@@ -26,7 +26,7 @@ type AccountScanner interface {
 	HandleChange(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
 	// Report processes the account definitions and credentials from the plugin. It returns the paths of the files that
 	// the plugin must still send, by account.
-	Report(report scan.Report) (missing map[string][]string)
+	RecordPluginReport(report scan.PluginReport) (missing map[string][]string)
 }
 
 // NoticeAccount handles the plugin's notification that an account in Clouddriver's storage was created, changed or
@@ -72,7 +72,7 @@ func (s *Server) ReportAccounts(_ context.Context,
 			Problem:    c.GetProblem(),
 		}
 	}
-	missing := s.opts.Scanner.Report(scan.Report{
+	missing := s.opts.Scanner.RecordPluginReport(scan.PluginReport{
 		Definitions: definitions,
 		Credentials: credentials,
 		Survey:      r.Msg.GetSurvey(),

@@ -25,7 +25,7 @@ type fakeScanner struct {
 
 func (c *fakeScanner) Capture() (scan.Capture, bool) { return c.capture, !c.unknown }
 
-func (c *fakeScanner) Report(r scan.Report) map[string][]string {
+func (c *fakeScanner) RecordPluginReport(r scan.PluginReport) map[string][]string {
 	c.reported, c.credentials = r.Definitions, r.Credentials
 	return map[string][]string{"a": {"ca.pem"}}
 }

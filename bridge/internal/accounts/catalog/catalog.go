@@ -17,19 +17,20 @@ type Catalog struct {
 	policy   func(account string) accounts.Policy
 	// isLeaving reports whether a dynamic account is being removed. Clouddriver must drop the account before its agents
 	// do.
-	isLeaving func(account string) bool
+	isBeingRemoved func(account string) bool
 	// labels returns the labels of a dynamic account, which are not sent to its agents.
-	labels func(account string) map[string]string
+	dynamicLabels func(account string) map[string]string
 }
 
 // New returns the catalog of the accounts in registry.
 func New(registry *accounts.Registry, policy func(account string) accounts.Policy, dynamics *dynamic.Service) Catalog {
-	return Catalog{registry: registry, policy: policy, isLeaving: dynamics.IsLeaving, labels: dynamics.Labels}
+	return Catalog{registry: registry, policy: policy, isBeingRemoved: dynamics.IsLeaving,
+		dynamicLabels: dynamics.Labels}
 }
 
 // List implements call.Accounts.
 func (c Catalog) List() (all []call.Account, complete bool) {
-	current, _, complete := c.partition()
+	current, _, complete := c.partitionByRemoval()
 	return c.toCallAccounts(current), complete
 }
 
@@ -37,10 +38,10 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
 // partition separates the accounts that Clouddriver should list from the dynamic accounts that are being removed.
-func (c Catalog) partition() (current, departing []accounts.Account, complete bool) {
+func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, complete bool) {
 	all, _, complete := c.registry.List()
 	for _, a := range all {
-		if a.Declared.GetDynamic() != 0 && c.isLeaving(a.Declared.GetName()) {
+		if a.Declared.GetDynamic() != 0 && c.isBeingRemoved(a.Declared.GetName()) {
 			departing = append(departing, a)
 		} else {
 			current = append(current, a)
@@ -69,7 +70,7 @@ func (c Catalog) Find(ctx context.Context, name string) (call.Account, bool) {
 func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	view := call.Account{Declared: a.Declared, Facts: a.Facts, Labels: a.Declared.GetLabels()}
 	if a.Declared.GetDynamic() != 0 {
-		view.Labels = c.labels(a.Declared.GetName())
+		view.Labels = c.dynamicLabels(a.Declared.GetName())
 	}
 	policy := c.policy(a.Declared.GetName()).Cache
 	for _, kind := range policy.GetKinds() {
@@ -101,7 +102,7 @@ func matchesKind(kinds []string, qualified string) bool {
 // HoldNew implements call.Accounts.
 func (c Catalog) HoldNew(ctx context.Context, onHeld func(leaving []call.Account) error) error {
 	return c.registry.HoldNew(ctx, func(leaving []accounts.Account) error {
-		_, departing, _ := c.partition() // These accounts still have cached rows.
+		_, departing, _ := c.partitionByRemoval() // These accounts still have cached rows.
 		return onHeld(c.toCallAccounts(append(leaving, departing...)))
 	})
 }

@@ -11,16 +11,16 @@ import (
 // CheckServable returns the reason why agents must not serve a dynamic account, or "" if they may. It reloads the
 // account before rejecting it, because another bridge may have just assigned the account.
 func (s *Service) CheckServable(ctx context.Context, name string) (reason string, err error) {
-	if reason = s.checkServableCached(name); reason == "" {
+	if reason = s.checkServableInMemory(name); reason == "" {
 		return "", nil
 	}
 	if _, err := s.reloadRow(ctx, name); err != nil && !errors.Is(err, ErrNotFound) {
 		return "", err
 	}
-	return s.checkServableCached(name), nil
+	return s.checkServableInMemory(name), nil
 }
 
-func (s *Service) checkServableCached(name string) string {
+func (s *Service) checkServableInMemory(name string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row := s.rows[name]

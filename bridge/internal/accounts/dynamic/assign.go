@@ -29,8 +29,8 @@ type sessionState struct {
 	placement string
 	// declared maps the dynamic accounts that the agent declared to their revisions. sent holds the last assignment of
 	// each account.
-	declared map[string]uint64
-	sent     map[string]assignment
+	declaredRevisions map[string]uint64
+	sentAssignments   map[string]assignment
 }
 
 type assignment struct {
@@ -38,10 +38,10 @@ type assignment struct {
 	attempt  int
 	// rejections counts consecutive rejections. resendAt is when the assignment is sent again, in states that do not
 	// try other agents first.
-	rejections int
-	resendAt   time.Time
+	rejectionCount int
+	resendAt       time.Time
 	// previousSent is true if the previous revision was sent after this assignment.
-	previousSent bool
+	previousRevisionSent bool
 }
 
 // Declared records the accounts that an agent declares. The first call for a session registers the session.
@@ -50,18 +50,18 @@ func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 	sess := s.sessions[info.ID]
 	if sess == nil {
 		sess = &sessionState{Session: info, placement: directory.Placement(info.Agent, info.Identity),
-			sent: map[string]assignment{}}
+			sentAssignments: map[string]assignment{}}
 		s.sessions[info.ID] = sess
 	}
-	sess.declared = map[string]uint64{}
+	sess.declaredRevisions = map[string]uint64{}
 	for _, d := range declared {
 		if d.GetDynamic() == 0 {
 			continue
 		}
-		sess.declared[d.GetName()] = d.GetDynamic()
-		if result, ok := s.results[d.GetName()][info.ID]; ok && result.Problem != "" &&
+		sess.declaredRevisions[d.GetName()] = d.GetDynamic()
+		if result, ok := s.assignmentResults[d.GetName()][info.ID]; ok && result.Problem != "" &&
 			result.Revision == d.GetDynamic() {
-			s.recordResult(sess, s.rows[d.GetName()], "") // The agent serves the account after all.
+			s.recordAssignmentResult(sess, s.rows[d.GetName()], "") // The agent serves the account after all.
 		}
 	}
 	s.mu.Unlock()
@@ -87,7 +87,7 @@ func (s *Service) Rejected(session, account, reason string) {
 	sess := s.sessions[session]
 	var revision uint64
 	if sess != nil {
-		revision = sess.declared[account]
+		revision = sess.declaredRevisions[account]
 	}
 	s.mu.Unlock()
 	if revision != 0 {
@@ -109,19 +109,19 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 	if sess == nil || row.Name == "" || row.Revision != revision || row.Placement != sess.placement {
 		return
 	}
-	if sent := sess.sent[name]; sent.revision == revision {
-		sent.rejections++
-		sent.resendAt = time.Now().Add(min(retryDelay(sent.rejections), maxResendDelay))
-		sess.sent[name] = sent
+	if sent := sess.sentAssignments[name]; sent.revision == revision {
+		sent.rejectionCount++
+		sent.resendAt = time.Now().Add(min(retryDelay(sent.rejectionCount), maxResendDelay))
+		sess.sentAssignments[name] = sent
 	}
-	s.recordResult(sess, row, truncate.Text(problem, maxProblemLength))
+	s.recordAssignmentResult(sess, row, truncate.Text(problem, maxProblemLength))
 	s.triggerReconcile()
 }
 
 // recordResult records an agent's result for the current attempt, and queues it for the other bridges. An empty problem
 // means that the agent serves the account after all. The caller must hold s.mu.
-func (s *Service) recordResult(sess *sessionState, row store.DynamicAccount, problem string) {
-	previous := s.results[row.Name][sess.ID]
+func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAccount, problem string) {
+	previous := s.assignmentResults[row.Name][sess.ID]
 	result := store.AssignmentResult{
 		Account:  row.Name,
 		Session:  sess.ID,
@@ -136,22 +136,22 @@ func (s *Service) recordResult(sess *sessionState, row store.DynamicAccount, pro
 		s.opts.Log.Warn("agent cannot serve dynamic account", "account", row.Name, "revision", row.Revision,
 			"agent", sess.Agent.GetName(), "reason", problem)
 	}
-	s.cacheResult(result)
+	s.cacheAssignmentResult(result)
 	s.unsavedResults = append(slices.DeleteFunc(s.unsavedResults, func(a store.AssignmentResult) bool {
 		return a.Account == result.Account && a.Session == result.Session
 	}), result)
 }
 
 // cacheResult stores an assignment result in memory. The caller must hold s.mu.
-func (s *Service) cacheResult(result store.AssignmentResult) {
-	if s.results[result.Account] == nil {
-		s.results[result.Account] = map[string]store.AssignmentResult{}
+func (s *Service) cacheAssignmentResult(result store.AssignmentResult) {
+	if s.assignmentResults[result.Account] == nil {
+		s.assignmentResults[result.Account] = map[string]store.AssignmentResult{}
 	}
-	s.results[result.Account][result.Session] = result
+	s.assignmentResults[result.Account][result.Session] = result
 }
 
 // flushResults writes the assignment results of this bridge's agents to the database, for the other bridges.
-func (s *Service) flushResults(ctx context.Context) error {
+func (s *Service) flushAssignmentResults(ctx context.Context) error {
 	s.mu.Lock()
 	unsaved := s.unsavedResults
 	s.unsavedResults = nil
@@ -187,21 +187,21 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 				duePrevious[name] = append(duePrevious[name], sess)
 			}
 		}
-		for name := range sess.declared {
+		for name := range sess.declaredRevisions {
 			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
 				sess.Withdraw(name)
 			}
 		}
-		for name := range sess.sent {
+		for name := range sess.sentAssignments {
 			if row := s.rows[name]; !sess.isAssigned(row) && !s.isDraining(row, now) {
-				delete(sess.sent, name)
+				delete(sess.sentAssignments, name)
 				sess.Withdraw(name)
 			}
 		}
 	}
 	s.mu.Unlock()
 	if len(duePrevious) > 0 {
-		if err := s.assignPrevious(ctx, duePrevious); err != nil {
+		if err := s.assignPreviousRevisions(ctx, duePrevious); err != nil {
 			return err
 		}
 	}
@@ -252,15 +252,16 @@ func (sess *sessionState) isAssigned(row store.DynamicAccount) bool {
 // is resent repeatedly, because no other agent may be available. An activating account is sent only once per attempt.
 // If the last change was rejected, an agent that serves no revision gets the previous one.
 func (sess *sessionState) revisionToSend(row store.DynamicAccount, now time.Time) (revision uint64) {
-	if !sess.isAssigned(row) || sess.declared[row.Name] == row.Revision {
+	if !sess.isAssigned(row) || sess.declaredRevisions[row.Name] == row.Revision {
 		return 0
 	}
-	sent := sess.sent[row.Name]
+	sent := sess.sentAssignments[row.Name]
 	isNewAttempt := sent.revision != row.Revision || sent.attempt != row.Attempt
-	rejected := !isNewAttempt && sent.rejections > 0 && !sent.previousSent || isNewAttempt &&
+	rejected := !isNewAttempt && sent.rejectionCount > 0 && !sent.previousRevisionSent || isNewAttempt &&
 		State(row.State) == Active && row.Reason != ""
 	switch {
-	case State(row.State) != Activating && row.PreviousRevision != 0 && sess.declared[row.Name] == 0 && rejected:
+	case State(row.State) != Activating && row.PreviousRevision != 0 && sess.declaredRevisions[row.Name] == 0 &&
+		rejected:
 		return row.PreviousRevision
 	case isNewAttempt, State(row.State) != Activating && !now.Before(sent.resendAt):
 		return row.Revision
@@ -283,10 +284,11 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			attempt:  row.Attempt,
 			resendAt: now.Add(maxRetryDelay),
 		} // An agent can lose an assignment without reporting it.
-		if previous := sess.sent[name]; previous.revision == next.revision && previous.attempt == next.attempt {
-			next.rejections = previous.rejections
+		if previous := sess.sentAssignments[name]; previous.revision == next.revision &&
+			previous.attempt == next.attempt {
+			next.rejectionCount = previous.rejectionCount
 		}
-		sess.sent[name] = next
+		sess.sentAssignments[name] = next
 		reason := unsupportedReason(sess.Agent, kubeconfig)
 		switch {
 		case errors.Is(decryptErr, identity.ErrWrongKey):
@@ -295,7 +297,7 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			reason = "cannot decrypt the kubeconfig"
 		}
 		if reason != "" {
-			s.recordResult(sess, row, reason)
+			s.recordAssignmentResult(sess, row, reason)
 			s.triggerReconcile()
 			continue
 		}

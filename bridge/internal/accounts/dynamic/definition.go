@@ -32,7 +32,7 @@ type Definition struct {
 }
 
 // agentKeys are the keys of the agent configuration that apply to dynamic accounts. The agent validates their values.
-var agentKeys = []string{
+var agentConfigKeys = []string{
 	"context",
 	"insecure",
 	"noProxy",
@@ -57,7 +57,7 @@ var agentKeys = []string{
 }
 
 // parsedKeys are the keys that Parse handles itself.
-var parsedKeys = []string{
+var bridgeHandledKeys = []string{
 	"name",
 	"zoneId",
 	"labels",
@@ -177,15 +177,15 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	}
 	if kubeconfig == store.KubeconfigPlaceholder(d.Name) {
 		d.KeepKubeconfig = true
-		return d, errors.Join(d.setAgentKeys(raw), labels.Validate(d.Labels))
+		return d, errors.Join(d.setAgentConfig(raw), labels.Validate(d.Labels))
 	}
-	if IsReference(kubeconfig) {
+	if IsSecretReference(kubeconfig) {
 		return d, errors.New(
 			"kubeconfigContents: secret references are not supported for dynamic accounts; " +
 				"provide the kubeconfig inline (it is stored encrypted), or define the account in the agent configuration, which supports references",
 		)
 	}
-	if err := d.setAgentKeys(raw); err != nil {
+	if err := d.setAgentConfig(raw); err != nil {
 		return d, err
 	}
 	if d.Kubeconfig, err = MinifyKubeconfig([]byte(kubeconfig), context, servers); err != nil {
@@ -195,7 +195,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 }
 
 // IsReference reports whether value is a Spinnaker secret reference.
-func IsReference(value string) bool {
+func IsSecretReference(value string) bool {
 	for _, prefix := range []string{"encrypted:", "encryptedFile:", "secret://"} {
 		if strings.HasPrefix(value, prefix) {
 			return true
@@ -207,7 +207,7 @@ func IsReference(value string) bool {
 // normalizeKeys splits raw into known keys, in their canonical case, and unknown keys. It drops null values.
 func normalizeKeys(raw map[string]json.RawMessage) (known, unknown map[string]json.RawMessage, err error) {
 	known, unknown = map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	names := slices.Concat(agentKeys, parsedKeys, ignoredKeys)
+	names := slices.Concat(agentConfigKeys, bridgeHandledKeys, ignoredKeys)
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		value := raw[key]
 		if bytes.Equal(bytes.TrimSpace(value), []byte("null")) {
@@ -235,10 +235,10 @@ func normalizeKeys(raw map[string]json.RawMessage) (known, unknown map[string]js
 func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
-		if suggestion := spelling.Nearest(key, slices.Concat(agentKeys, parsedKeys), min(len(key)/4, 3)+
+		if suggestion := spelling.Nearest(key, slices.Concat(agentConfigKeys, bridgeHandledKeys), min(len(key)/4, 3)+
 			1); suggestion != "" {
 			problems = append(problems, fmt.Sprintf("%s: unknown account field; did you mean %s?", key, suggestion))
-		} else if isSet(unknown[key]) {
+		} else if hasNonZeroValue(unknown[key]) {
 			problems = append(problems, key+": unknown account field")
 		}
 	}
@@ -249,10 +249,10 @@ func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 }
 
 // isSet reports whether value holds anything but JSON zero values.
-func isSet(value json.RawMessage) bool {
+func hasNonZeroValue(value json.RawMessage) bool {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(value, &members) == nil {
-		return slices.ContainsFunc(slices.Collect(maps.Values(members)), isSet)
+		return slices.ContainsFunc(slices.Collect(maps.Values(members)), hasNonZeroValue)
 	}
 	switch text := string(bytes.TrimSpace(value)); text {
 	case "null", "false", "0", `""`, "[]":
@@ -262,14 +262,14 @@ func isSet(value json.RawMessage) bool {
 }
 
 // setAgentKeys validates the keys that are sent to the agent and stores them in d.JSON.
-func (d *Definition) setAgentKeys(raw map[string]json.RawMessage) error {
+func (d *Definition) setAgentConfig(raw map[string]json.RawMessage) error {
 	fields := map[string]json.RawMessage{}
 	for key, value := range raw {
-		if slices.Contains(agentKeys, key) && key != "context" {
+		if slices.Contains(agentConfigKeys, key) && key != "context" {
 			fields[key] = value
 		}
 	}
-	if !isSet(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API returns it for every account.
+	if !hasNonZeroValue(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API returns it for every account.
 		delete(fields, "rawResourcesEndpointConfig")
 	}
 	for _, pair := range [][2]string{{"namespaces", "omitNamespaces"}, {"kinds", "omitKinds"}} {

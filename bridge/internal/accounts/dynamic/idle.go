@@ -17,8 +17,8 @@ const (
 
 // idleState tracks the last observed change. Only Run's goroutine uses it.
 type idleState struct {
-	digest     string
-	generation uint64
+	accountsDigest      string
+	directoryGeneration uint64
 	// changedAt is the time of the last change. idleUntil is the end of the current idle period.
 	changedAt, idleUntil time.Time
 }
@@ -30,8 +30,8 @@ func (idle *idleState) markChanged(now time.Time) { idle.changedAt, idle.idleUnt
 func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bool {
 	generation := s.opts.Directory.Generation()
 	digest, err := s.opts.Store.DynamicAccountsDigest(ctx)
-	if err != nil || digest != idle.digest || generation != idle.generation {
-		idle.digest, idle.generation = digest, generation
+	if err != nil || digest != idle.accountsDigest || generation != idle.directoryGeneration {
+		idle.accountsDigest, idle.directoryGeneration = digest, generation
 		idle.markChanged(now)
 	}
 	return now.Before(idle.idleUntil)
@@ -50,13 +50,13 @@ func (s *Service) isNothingDueBefore(t time.Time) bool {
 	defer s.mu.Unlock()
 	for name, row := range s.rows {
 		due := row.DueAt > 0 && row.DueAt <= t.UnixMilli()+s.clockOffset
-		if due || !isSettled(row) || State(row.State).IsLeaving() || !s.unservedSince[name].IsZero() {
+		if due || !isStable(row) || State(row.State).IsLeaving() || !s.unservedSince[name].IsZero() {
 			return false
 		}
 	}
 	for _, m := range s.sessions {
-		for name, sent := range m.sent {
-			if m.declared[name] != sent.revision && sent.resendAt.Before(t) {
+		for name, sent := range m.sentAssignments {
+			if m.declaredRevisions[name] != sent.revision && sent.resendAt.Before(t) {
 				return false
 			}
 		}

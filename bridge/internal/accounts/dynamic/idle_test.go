@@ -78,7 +78,7 @@ func TestIdle_DoesNotStartWhileWorkIsDue(t *testing.T) {
 			edit(s, func(r *store.DynamicAccount) { r.PreviousRevision = 1 })
 		}, false},
 		"a resend is due soon": {func(s *Service) {
-			s.sessions["zone-0"].sent[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
+			s.sessions["zone-0"].sentAssignments[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
 		}, false},
 	} {
 		s := newServiceWithAgents(3)

@@ -97,10 +97,11 @@ func TestSendAssignment_SkipsAgentWithoutCloudTokens(t *testing.T) {
 	s := New(Options{Registry: registry, Log: log})
 	assigned := map[string]bool{}
 	for name, capability := range map[string]link.Capability{"of-0.1.0": link.Dynamic, "new": link.CloudTokens} {
-		s.sessions[name] = &sessionState{placement: "zone a", sent: map[string]assignment{}, Session: Session{ID: name,
-			Agent:    &linkv1.Agent{Name: name, Version: "v0.1.0", Capability: uint32(capability)},
-			Identity: identity.Identity{Patterns: []string{"*"}},
-			Assign:   func(a *linkv1.Assign) { assigned[a.GetAccount()+" to "+name] = true }}}
+		s.sessions[name] = &sessionState{placement: "zone a", sentAssignments: map[string]assignment{},
+			Session: Session{ID: name,
+				Agent:    &linkv1.Agent{Name: name, Version: "v0.1.0", Capability: uint32(capability)},
+				Identity: identity.Identity{Patterns: []string{"*"}},
+				Assign:   func(a *linkv1.Assign) { assigned[a.GetAccount()+" to "+name] = true }}}
 	}
 	for account, content := range map[string]string{"cloud": eksKubeconfig, "plain": twoContextKubeconfig} {
 		s.putIfNewer(store.DynamicAccount{Name: account, State: string(Activating), Placement: "zone a", Revision: 1,
@@ -110,7 +111,8 @@ func TestSendAssignment_SkipsAgentWithoutCloudTokens(t *testing.T) {
 	if len(assigned) != 3 || assigned["cloud to of-0.1.0"] {
 		t.Errorf("assignments: %v", assigned)
 	}
-	if problem := s.results["cloud"]["of-0.1.0"].Problem; !strings.Contains(problem, "agent version v0.1.0") ||
+	if problem := s.assignmentResults["cloud"]["of-0.1.0"].Problem; !strings.Contains(problem,
+		"agent version v0.1.0") ||
 		!strings.Contains(problem, "upgrade the agent") || !strings.Contains(problem, cloudexec.UnsupportedHint) {
 		t.Errorf("problem: %q", problem)
 	}

@@ -47,7 +47,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 		}
 	}
 	if !obs.Connected && (a.State == Active || a.State == Orphaned) {
-		if placement := movedPlacement(a, obs); placement != "" {
+		if placement := lastAgentNewPlacement(a, obs); placement != "" {
 			return Event{Kind: PlacementChosen, Placement: placement}, true
 		}
 	}
@@ -56,7 +56,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 	}
 	if obs.Connected && obs.Revision == a.Revision && a.State != Active || a.State == Active && obs.Connected &&
 		obs.Revision == a.Revision && (a.Reason != "" || a.PreviousRevision != 0 || a.Agent != obs.Agent) {
-		if t := transitions[a.State][Served]; t.to != "" {
+		if t := transitions[a.State][Served]; t.nextState != "" {
 			return Event{Kind: Served, Agent: obs.Agent, Revision: obs.Revision}, true
 		}
 	}
@@ -76,7 +76,7 @@ func Next(a Account, obs Observation) (Event, bool) {
 			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
 				return agent.Placement == a.Placement
 			})
-		releaseChanged := obs.Released != strings.HasPrefix(a.Reason, releasedPrefix)
+		releaseChanged := obs.Released != strings.HasPrefix(a.Reason, releasedReasonPrefix)
 		if reason := unservedReason(a, obs); (obs.Rejection != "" || needsReason || releaseChanged) &&
 			a.Reason != reason {
 			return Event{Kind: Rejected, Reason: reason, Revision: a.Revision}, true
@@ -99,12 +99,12 @@ func Next(a Account, obs Observation) (Event, bool) {
 		}
 		return Event{Kind: Unserved, Reason: unservedReason(a, obs)}, true
 	}
-	return Event{Kind: Due}, obs.Due && transitions[a.State][Due].to != ""
+	return Event{Kind: Due}, obs.Due && transitions[a.State][Due].nextState != ""
 }
 
 // movedPlacement returns the new placement of the agent that last served an account, if the account's own placement has
 // no agents. Otherwise it returns "". An agent without a zone is placed by its identity, which changes with its token.
-func movedPlacement(a Account, obs Observation) string {
+func lastAgentNewPlacement(a Account, obs Observation) string {
 	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Placement == a.Placement }) {
 		return ""
 	}
@@ -127,12 +127,12 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 }
 
 // releasedPrefix is the start of the reason of a released account.
-const releasedPrefix = "it was released to Clouddriver's own polling"
+const releasedReasonPrefix = "it was released to Clouddriver's own polling"
 
 // unservedReason returns the reason why no agent serves an account that Clouddriver lists.
 func unservedReason(a Account, obs Observation) string {
 	if obs.Released {
-		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, releasedPrefix, shell.Word(a.Name))
+		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, releasedReasonPrefix, shell.Word(a.Name))
 	}
 	if obs.Rejection != "" {
 		return "no agent serves the account, so operations fail (cached resources are kept): " + obs.Rejection
@@ -141,7 +141,7 @@ func unservedReason(a Account, obs Observation) string {
 		a.Placement)
 }
 
-func (obs Observation) load(placement string) int {
+func (obs Observation) accountsInPlacement(placement string) int {
 	if obs.Load == nil {
 		return 0
 	}
@@ -161,7 +161,7 @@ func choosePlacement(a Account, obs Observation) (Event, bool) {
 			best = placement
 			break
 		}
-		if load := float64(obs.load(placement)) / float64(agents[placement]); load < minLoad {
+		if load := float64(obs.accountsInPlacement(placement)) / float64(agents[placement]); load < minLoad {
 			best, minLoad = placement, load
 		}
 	}

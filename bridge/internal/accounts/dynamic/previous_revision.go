@@ -37,7 +37,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicA
 }
 
 // assignPrevious sends agents the previous revision of accounts whose last change was rejected.
-func (s *Service) assignPrevious(ctx context.Context, due map[string][]*sessionState) error {
+func (s *Service) assignPreviousRevisions(ctx context.Context, due map[string][]*sessionState) error {
 	names := make([]string, 0, len(due))
 	for name := range due {
 		names = append(names, name)
@@ -56,12 +56,13 @@ func (s *Service) assignPrevious(ctx context.Context, due map[string][]*sessionS
 			s.opts.Log.Warn("cannot load the account's previous revision for agents", "account", name,
 				"error", fmt.Errorf("cannot decrypt previous revision: %w", err))
 		}
-		s.sendPrevious(name, previous, err == nil, sessions)
+		s.sendPreviousRevision(name, previous, err == nil, sessions)
 	}
 	return nil
 }
 
-func (s *Service) sendPrevious(name string, previous revisionContent, decrypted bool, sessions []*sessionState) {
+func (s *Service) sendPreviousRevision(name string, previous revisionContent, decrypted bool,
+	sessions []*sessionState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row, now := s.rows[name], time.Now()
@@ -70,15 +71,15 @@ func (s *Service) sendPrevious(name string, previous revisionContent, decrypted 
 			sess.revisionToSend(row, now) != row.PreviousRevision {
 			continue
 		}
-		sent := sess.sent[name]
+		sent := sess.sentAssignments[name]
 		if sent.revision != row.Revision || sent.attempt != row.Attempt {
 			sent = assignment{revision: row.Revision, attempt: row.Attempt}
 		}
-		sent.previousSent = true
+		sent.previousRevisionSent = true
 		if earliestRetry := now.Add(ActivationTimeout); sent.resendAt.Before(earliestRetry) {
 			sent.resendAt = earliestRetry // An agent handles one revision at a time.
 		}
-		sess.sent[name] = sent
+		sess.sentAssignments[name] = sent
 		if decrypted {
 			sess.Assign(&linkv1.Assign{
 				Account:    name,

@@ -12,23 +12,23 @@ const withdrawTimeout = DrainPeriod + 5*time.Second
 
 // takeClaims returns the accounts whose removal this bridge has claimed, and marks them as in progress. A bridge claims
 // a removal by applying the Due event, which only one bridge can do.
-func (s *Service) takeClaims() []store.DynamicAccount {
+func (s *Service) takeClaimedRemovals() []store.DynamicAccount {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var list []store.DynamicAccount
-	for name, version := range s.claims {
-		if row := s.rows[name]; row.Version == version && !s.removing[name] {
-			s.removing[name] = true
+	for name, version := range s.removalClaims {
+		if row := s.rows[name]; row.Version == version && !s.removalsInProgress[name] {
+			s.removalsInProgress[name] = true
 			list = append(list, row)
 		}
-		delete(s.claims, name)
+		delete(s.removalClaims, name)
 	}
 	return list
 }
 
 // startRemoval removes an account from Clouddriver in a new goroutine.
 func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
-	s.removals.Go(func() {
+	s.removalGoroutines.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, RemovalTimeout-2*time.Second)
 		defer cancel()
 		err := s.removeFromRegistry(ctx, row.Name)
@@ -42,7 +42,7 @@ func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
 			}
 		} // Otherwise a bridge retries when the timer expires.
 		s.mu.Lock()
-		delete(s.removing, row.Name)
+		delete(s.removalsInProgress, row.Name)
 		s.mu.Unlock()
 		s.triggerReconcile()
 	})

@@ -229,8 +229,8 @@ func (s *Service) reloadRow(ctx context.Context, name string) (store.DynamicAcco
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writes++
-	s.lastLocalWrite[name] = s.writes
+	s.writeSeq++
+	s.lastWriteSeq[name] = s.writeSeq
 	s.putIfNewer(rows[0])
 	s.notifyChanged()
 	return rows[0], nil
@@ -261,12 +261,12 @@ func (s *Service) Agents() []store.Agent {
 }
 
 // WaitUntilSettled waits until the named accounts are settled or ctx is done.
-func (s *Service) WaitUntilSettled(ctx context.Context, names []string) {
+func (s *Service) WaitUntilStable(ctx context.Context, names []string) {
 	for {
 		s.mu.Lock()
 		changed, waiting := s.changed, false
 		for _, name := range names {
-			if row, found := s.rows[name]; found && !isSettled(row) {
+			if row, found := s.rows[name]; found && !isStable(row) {
 				waiting = true
 			}
 		}
@@ -284,13 +284,13 @@ func (s *Service) WaitUntilSettled(ctx context.Context, names []string) {
 
 // isSettled reports whether no automatic transition of an account is imminent. An active account is settled once its
 // last change is applied or rejected, and it is placed in its zone.
-func isSettled(row store.DynamicAccount) bool {
+func isStable(row store.DynamicAccount) bool {
 	switch State(row.State) {
 	case Active:
 	case Orphaned: // Its agent may still accept a pending change.
 		return row.PreviousRevision == 0 || row.Reason != ""
 	default:
-		return State(row.State).IsSettled()
+		return State(row.State).IsStable()
 	}
 	return (row.PreviousRevision == 0 || row.Reason != "") &&
 		(row.Zone == "" || row.Placement == directory.ZonePlacement(row.Zone))

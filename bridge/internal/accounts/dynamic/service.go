@@ -23,7 +23,7 @@ const (
 	reconcileTimeout = 30 * time.Second
 	// resultOverlapMillis is the maximum time between the timestamp of an assignment result and its commit. Each poll
 	// rereads the results of that period.
-	resultOverlapMillis = 10_000
+	resultLookbackMillis = 10_000
 	// maxEventsPerReconcile limits the events that one reconcile applies. Assignments are sent at the end of a
 	// reconcile, so placing thousands of accounts would use up the ActivationTimeout of the first ones.
 	maxEventsPerReconcile = 200
@@ -66,14 +66,14 @@ type Service struct {
 	opts   Options
 	wakeup chan struct{}
 	// removals tracks the running removals. Only Run adds to it.
-	removals sync.WaitGroup
+	removalGoroutines sync.WaitGroup
 
 	mu   sync.Mutex
 	rows map[string]store.DynamicAccount
 	// writes counts this bridge's writes. lastLocalWrite holds its value at each account's last write, so that an older
 	// query result does not overwrite the account.
-	writes         uint64
-	lastLocalWrite map[string]uint64
+	writeSeq     uint64
+	lastWriteSeq map[string]uint64
 	// loaded is true after the rows have been read once.
 	loaded bool
 	// agents holds the agents that were connected at the directory generation agentsGeneration.
@@ -87,36 +87,36 @@ type Service struct {
 	unservedSince map[string]time.Time
 	// results holds the assignment results from all bridges, by account and session. unsavedResults holds those that
 	// are not in the database yet. resultsReadAt is the database time of the last read.
-	results        map[string]map[string]store.AssignmentResult
-	unsavedResults []store.AssignmentResult
-	resultsReadAt  int64
+	assignmentResults map[string]map[string]store.AssignmentResult
+	unsavedResults    []store.AssignmentResult
+	resultsReadAt     int64
 	// hasNewAgents is set when agents connect, so that accounts that failed for lack of an agent are retried.
 	hasNewAgents bool
 	// claims maps the accounts whose removal this bridge has claimed to their row version. removing holds the removals
 	// in progress.
-	claims   map[string]uint64
-	removing map[string]bool
+	removalClaims      map[string]uint64
+	removalsInProgress map[string]bool
 }
 
 // New returns an empty Service. Run loads the accounts.
 func New(opts Options) *Service {
 	return &Service{
-		opts:           opts,
-		wakeup:         make(chan struct{}, 1),
-		rows:           map[string]store.DynamicAccount{},
-		lastLocalWrite: map[string]uint64{},
-		changed:        make(chan struct{}),
-		sessions:       map[string]*sessionState{},
-		unservedSince:  map[string]time.Time{},
-		results:        map[string]map[string]store.AssignmentResult{},
-		claims:         map[string]uint64{},
-		removing:       map[string]bool{},
+		opts:               opts,
+		wakeup:             make(chan struct{}, 1),
+		rows:               map[string]store.DynamicAccount{},
+		lastWriteSeq:       map[string]uint64{},
+		changed:            make(chan struct{}),
+		sessions:           map[string]*sessionState{},
+		unservedSince:      map[string]time.Time{},
+		assignmentResults:  map[string]map[string]store.AssignmentResult{},
+		removalClaims:      map[string]uint64{},
+		removalsInProgress: map[string]bool{},
 	}
 }
 
 // Run reconciles the accounts until ctx is done.
 func (s *Service) Run(ctx context.Context) error {
-	defer s.removals.Wait()
+	defer s.removalGoroutines.Wait()
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var idle idleState
@@ -164,7 +164,7 @@ func (s *Service) triggerReconcile() {
 // reconcile reads changes, applies pending events and sends assignments to agents. requeue is true if more work may be
 // ready immediately. runCtx bounds the goroutines that reconcile starts.
 func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err error) {
-	if err := s.flushResults(ctx); err != nil {
+	if err := s.flushAssignmentResults(ctx); err != nil {
 		return false, err
 	}
 	if err := s.refresh(ctx); err != nil {
@@ -182,7 +182,7 @@ func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err erro
 		}
 		requeue = requeue || changed
 	}
-	for _, row := range s.takeClaims() {
+	for _, row := range s.takeClaimedRemovals() {
 		s.startRemoval(runCtx, row)
 	}
 	return requeue, s.syncAssignments(ctx)
@@ -191,7 +191,7 @@ func (s *Service) reconcile(ctx, runCtx context.Context) (requeue bool, err erro
 // refresh updates the in-memory rows, assignment results and agents.
 func (s *Service) refresh(ctx context.Context) error {
 	s.mu.Lock()
-	writesBefore := s.writes
+	writesBefore := s.writeSeq
 	s.mu.Unlock()
 	versions, clock, err := s.opts.Store.DynamicAccountVersions(ctx)
 	if err != nil {
@@ -209,11 +209,11 @@ func (s *Service) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	results, err := s.opts.Store.AssignmentResults(ctx, s.resultsReadAt-resultOverlapMillis)
+	results, err := s.opts.Store.AssignmentResults(ctx, s.resultsReadAt-resultLookbackMillis)
 	if err != nil {
 		return err
 	}
-	if s.hasUnsettled(rows) {
+	if s.hasUnstableAccounts(rows) {
 		// Placement depends on all agents, including any that just connected to another bridge.
 		if err := s.opts.Directory.Refresh(ctx); err != nil {
 			return err
@@ -224,21 +224,21 @@ func (s *Service) refresh(ctx context.Context) error {
 	s.clockOffset = clock - time.Now().UnixMilli()
 	changed := !s.loaded || len(rows) > 0
 	for name := range s.rows {
-		if _, exists := versions[name]; !exists && s.lastLocalWrite[name] <= writesBefore {
+		if _, exists := versions[name]; !exists && s.lastWriteSeq[name] <= writesBefore {
 			delete(s.rows, name)
-			delete(s.lastLocalWrite, name)
-			delete(s.results, name)
+			delete(s.lastWriteSeq, name)
+			delete(s.assignmentResults, name)
 			changed = true
 		}
 	}
 	for _, row := range rows {
-		if s.lastLocalWrite[row.Name] <= writesBefore {
+		if s.lastWriteSeq[row.Name] <= writesBefore {
 			s.setRow(row) // Accept any version: the database may have been restored.
 		}
 	}
 	for _, result := range results {
 		if s.sessions[result.Session] == nil && s.rows[result.Account].Name != "" {
-			s.cacheResult(result)
+			s.cacheAssignmentResult(result)
 		}
 	}
 	s.resultsReadAt = clock
@@ -268,15 +268,15 @@ func (s *Service) refreshAgents() {
 }
 
 // hasUnsettled reports whether any account, in updated or in memory, is about to change state automatically.
-func (s *Service) hasUnsettled(updated []store.DynamicAccount) bool {
-	unsettled := func(row store.DynamicAccount) bool { return !isSettled(row) }
-	if slices.ContainsFunc(updated, unsettled) {
+func (s *Service) hasUnstableAccounts(updated []store.DynamicAccount) bool {
+	isUnstable := func(row store.DynamicAccount) bool { return !isStable(row) }
+	if slices.ContainsFunc(updated, isUnstable) {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, row := range s.rows {
-		if unsettled(row) {
+		if isUnstable(row) {
 			return true
 		}
 	}
@@ -294,7 +294,7 @@ func (s *Service) putIfNewer(row store.DynamicAccount) {
 func (s *Service) setRow(row store.DynamicAccount) {
 	previous, existed := s.rows[row.Name]
 	if existed && (previous.Attempt != row.Attempt || previous.Revision != row.Revision) {
-		maps.DeleteFunc(s.results[row.Name], func(_ string, result store.AssignmentResult) bool {
+		maps.DeleteFunc(s.assignmentResults[row.Name], func(_ string, result store.AssignmentResult) bool {
 			return result.Revision < row.Revision || result.Attempt < row.Attempt
 		})
 	}
@@ -413,7 +413,7 @@ func (s *Service) observe(row store.DynamicAccount, now time.Time) Observation {
 // rejectionReason joins the errors from the agents of an account's placement. It returns "" until all of them have
 // rejected the current attempt. The caller must hold s.mu.
 func (s *Service) rejectionReason(row store.DynamicAccount) string {
-	if len(s.results[row.Name]) == 0 {
+	if len(s.assignmentResults[row.Name]) == 0 {
 		return ""
 	}
 	var reason string
@@ -421,7 +421,7 @@ func (s *Service) rejectionReason(row store.DynamicAccount) string {
 		if agent.Placement != row.Placement || !isEligible(accountFromRow(row), agent) {
 			continue
 		}
-		result := s.results[row.Name][agent.Session]
+		result := s.assignmentResults[row.Name][agent.Session]
 		if result.Problem == "" || result.Revision != row.Revision || result.Attempt != row.Attempt {
 			return ""
 		}

@@ -162,8 +162,8 @@ func TestService_UnlistsAccountBeforeWithdrawing(t *testing.T) {
 	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
 	s := New(Options{Registry: registry, Log: log})
 	var withdrawn []string
-	s.sessions["session"] = &sessionState{placement: "zone a", declared: map[string]uint64{"prod": 1},
-		sent: map[string]assignment{},
+	s.sessions["session"] = &sessionState{placement: "zone a", declaredRevisions: map[string]uint64{"prod": 1},
+		sentAssignments: map[string]assignment{},
 		Session: Session{ID: "session", Withdraw: func(name string) {
 			withdrawn = append(withdrawn, name)
 		}}}

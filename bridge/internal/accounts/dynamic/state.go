@@ -32,7 +32,7 @@ const (
 	// Orphaned means that all of the account's agents have disconnected. The account stays in Clouddriver.
 	Orphaned State = "ORPHANED"
 	// deleted is a pseudo-state that means that the row is deleted.
-	deleted State = "(gone)"
+	stateDeleted State = "(gone)"
 )
 
 // States lists the states in the order in which they are documented.
@@ -42,7 +42,7 @@ func States() []State {
 }
 
 // IsSettled reports whether no automatic transition from the state is imminent.
-func (s State) IsSettled() bool {
+func (s State) IsStable() bool {
 	return s == Inactive || s == Active || s == Failed || s == Orphaned || s == DeleteFailed
 }
 
@@ -160,9 +160,9 @@ func Step(a Account, e Event) (Result, error) {
 	switch {
 	case !ok:
 		return Result{}, fmt.Errorf("account %q: no transition for event %q in state %q", a.Name, e.Kind, a.State)
-	case t.rejection != "":
-		return Result{}, fmt.Errorf("%w: account %q is %s; %s", ErrInvalidState, a.Name, a.State, t.rejection)
-	case t.to == "":
+	case t.rejectionHint != "":
+		return Result{}, fmt.Errorf("%w: account %q is %s; %s", ErrInvalidState, a.Name, a.State, t.rejectionHint)
+	case t.nextState == "":
 		return Result{Account: a}, nil
 	case (e.Kind == Served || e.Kind == Rejected) && e.Revision != a.Revision &&
 		(e.Kind == Rejected || a.PreviousRevision == 0 || e.Revision != a.PreviousRevision):
@@ -174,8 +174,8 @@ func Step(a Account, e Event) (Result, error) {
 	if t.action != nil {
 		r.DueAfter = t.action(&a, e)
 	}
-	a.State = t.to
-	r.Account, r.Deleted = a, t.to == deleted
+	a.State = t.nextState
+	r.Account, r.Deleted = a, t.nextState == stateDeleted
 	r.Changed = !equalAccounts(before, a) || r.DueAfter != noTimer
 	return r, nil
 }

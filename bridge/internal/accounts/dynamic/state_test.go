@@ -35,14 +35,14 @@ func TestTransitions_MatchReadme(t *testing.T) {
 		fmt.Fprintf(&b, "| **%s** |", state)
 		for _, kind := range EventKinds() {
 			switch m := transitions[state][kind]; {
-			case m.rejection != "":
+			case m.rejectionHint != "":
 				b.WriteString(" rejected |")
-			case m.to == "":
+			case m.nextState == "":
 				b.WriteString(" |")
-			case m.to == state:
+			case m.nextState == state:
 				b.WriteString(" same state |")
 			default:
-				fmt.Fprintf(&b, " %s |", m.to)
+				fmt.Fprintf(&b, " %s |", m.nextState)
 			}
 		}
 		b.WriteString("\n")

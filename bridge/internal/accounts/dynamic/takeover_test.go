@@ -45,7 +45,7 @@ func (s *simulatedBridge) runUntilSettled(t *testing.T, budget time.Duration) St
 			t.Fatal(err)
 		}
 		if r.Deleted {
-			return deleted
+			return stateDeleted
 		}
 		if !r.Changed {
 			return s.account.State
@@ -70,8 +70,8 @@ func TestStateMachine_CompletesAfterBridgeDies(t *testing.T) {
 		Failed:       {maxRetryDelay, Active},
 		ToDeactivate: {0, Inactive},
 		Deactivating: {RemovalTimeout, Inactive},
-		Deleting:     {RemovalTimeout, deleted},
-		DeleteFailed: {maxRetryDelay, deleted},
+		Deleting:     {RemovalTimeout, stateDeleted},
+		DeleteFailed: {maxRetryDelay, stateDeleted},
 	} {
 		t.Run(string(state), func(t *testing.T) {
 			a := Account{Name: "prod", State: state, Zone: "eu", Revision: 3, Attempt: 2}

@@ -53,7 +53,7 @@ func (s *Service) applyEvent(ctx context.Context, row store.DynamicAccount, e Ev
 	if e.Kind == Due && (next.State == string(Deactivating) || next.State == string(Deleting)) &&
 		r.DueAfter == RemovalTimeout {
 		s.mu.Lock()
-		s.claims[row.Name] = row.Version + 1
+		s.removalClaims[row.Name] = row.Version + 1
 		s.mu.Unlock()
 	}
 	return true, nil
@@ -76,11 +76,11 @@ func (s *Service) writeRow(ctx context.Context, row, next store.DynamicAccount, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.notifyChanged()
-	s.writes++
-	s.lastLocalWrite[row.Name] = s.writes
+	s.writeSeq++
+	s.lastWriteSeq[row.Name] = s.writeSeq
 	if r.Deleted {
 		delete(s.rows, row.Name)
-		delete(s.results, row.Name)
+		delete(s.assignmentResults, row.Name)
 		return true, nil
 	}
 	next.Version++

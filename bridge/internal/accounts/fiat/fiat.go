@@ -99,13 +99,13 @@ func (s *Syncer) Run(ctx context.Context) error {
 		if isHostNotFound(err) {
 			// Installations configure a Fiat URL even if Fiat is not deployed. A Fiat that starts later reads all
 			// accounts.
-			if failedLookups++; failedLookups < maxLookupAttempts {
+			if failedLookups++; failedLookups < maxDNSLookupAttempts {
 				if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
 					return nil
 				}
 				continue
 			}
-			if failedLookups == maxLookupAttempts {
+			if failedLookups == maxDNSLookupAttempts {
 				s.opts.Log.Info("Fiat not found; skipping role sync", "fiat", s.opts.URL)
 			}
 			baseline, delegated = current, ""
@@ -136,7 +136,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 }
 
 // maxLookupAttempts is the number of failed DNS lookups after which Fiat is considered not deployed.
-const maxLookupAttempts = 3
+const maxDNSLookupAttempts = 3
 
 // isHostNotFound reports whether err is a DNS error for a host that does not exist.
 func isHostNotFound(err error) bool {

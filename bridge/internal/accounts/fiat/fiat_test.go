@@ -197,7 +197,7 @@ func TestSyncer_LogsOnceIfFiatIsNotDeployed(t *testing.T) {
 		f.waitForBaseline()
 		for i, name := range []string{"one", "two"} {
 			f.set(true, newAccount(name))
-			for range []int{maxLookupAttempts, 1}[i] {
+			for range []int{maxDNSLookupAttempts, 1}[i] {
 				<-f.failedDials
 			}
 		}

@@ -10,7 +10,7 @@ import (
 // describeDrift describes how an account has changed in the Armory Scale Agent since its migration. It returns "" if it
 // detects no change. The Armory plugin still accepts changes while accounts are prepared, and those changes are not
 // synced.
-func (f Facts) describeDrift(record store.WaveAccount, armoryAccount store.ArmoryAccount, inTable bool,
+func (f PlanInput) describeDrift(record store.WaveAccount, armoryAccount store.ArmoryAccount, inTable bool,
 	e Entry) string {
 	existing := f.Dynamic[record.Account]
 	switch {
@@ -21,7 +21,7 @@ func (f Facts) describeDrift(record store.WaveAccount, armoryAccount store.Armor
 		return "the account is not in kubesvc_accounts (it was deleted there, " +
 			"or came from an --agent-config file that was not passed this time)"
 	case definitions.IsDeleting(armoryAccount.Status),
-		definitions.IsInactive(armoryAccount.Status) != (record.Intent == intentStore):
+		definitions.IsInactive(armoryAccount.Status) != (record.Intent == intentStoreInactive):
 		return "the account is now " + armoryAccount.Status + " in kubesvc_accounts"
 	case existing.Row.Revision != record.Revision:
 		return "" // A later change in Fairlead takes precedence.

@@ -17,27 +17,27 @@ import (
 )
 
 // Verdict classifies an account in a plan.
-type Verdict string
+type StepStatus string
 
 // These are the possible verdicts.
 const (
 	// Ready means that the account can be migrated.
-	Ready Verdict = "ready"
+	Ready StepStatus = "ready"
 	// NoChange means that the account was already migrated, or already belongs to Fairlead.
-	NoChange Verdict = "here"
+	NoChange StepStatus = "here"
 	// Blocked means that a problem must be fixed first.
-	Blocked Verdict = "blocked"
+	Blocked StepStatus = "blocked"
 )
 
 // An intent is the action that a wave takes for an account. A rollback undoes exactly that action.
 const (
 	// intentCreate stores and activates the account. intentStore only stores it.
-	intentCreate = "create"
-	intentStore  = "store"
+	intentCreate        = "create"
+	intentStoreInactive = "store"
 	// intentActivate activates an existing, inactive dynamic account.
 	intentActivate = "activate"
 	// intentFinish starts caching for a prepared account. This intent is never stored.
-	intentFinish = "finish"
+	intentStartCaching = "finish"
 )
 
 // Entry is an account from an agent configuration file or from Clouddriver.
@@ -74,13 +74,13 @@ type Scope struct {
 }
 
 // ClouddriverMarker is stored as the first pattern of a wave that migrates Clouddriver's own accounts.
-const ClouddriverMarker = "of Clouddriver"
+const ClouddriverWaveMarker = "of Clouddriver"
 
 // waveKey returns the patterns that identify the scope's wave. The marker keeps the same patterns distinct for
 // Clouddriver and the Armory Scale Agent.
 func (s Scope) waveKey() []string {
 	if s.FromClouddriver {
-		return append([]string{ClouddriverMarker}, s.Patterns...)
+		return append([]string{ClouddriverWaveMarker}, s.Patterns...)
 	}
 	return s.Patterns
 }
@@ -92,7 +92,7 @@ type ExistingAccount struct {
 }
 
 // Facts holds all inputs of a plan.
-type Facts struct {
+type PlanInput struct {
 	Scope          Scope
 	ArmoryAccounts []store.ArmoryAccount
 	// ActiveArmoryTables lists the tables that the Armory plugin has written recently.
@@ -122,7 +122,7 @@ type Step struct {
 	// Current and Target describe the account before and after the step, for display.
 	Current, Target string
 	Zone            string
-	Verdict         Verdict
+	Verdict         StepStatus
 	// Problem explains why the step is blocked, and Fix explains how to resolve that.
 	Problem, Fix string
 	Notes        []string
@@ -140,7 +140,7 @@ func (s Step) block(problem, fix string) Step {
 }
 
 // Plan returns a step for every account that matches the scope's patterns, sorted by name.
-func Plan(f Facts) []Step {
+func Plan(f PlanInput) []Step {
 	entries := map[string]Entry{}
 	for _, e := range f.Scope.Entries {
 		entries[e.Name] = e
@@ -196,7 +196,7 @@ func Plan(f Facts) []Step {
 }
 
 // newStep returns a step that describes the account's source and current state.
-func (f Facts) newStep(name string, armoryAccount store.ArmoryAccount, inTable bool, e Entry, inFile bool) Step {
+func (f PlanInput) newStep(name string, armoryAccount store.ArmoryAccount, inTable bool, e Entry, inFile bool) Step {
 	s := Step{Name: name, Source: "kubesvc_accounts", Verdict: Ready}
 	var current []string
 	switch {
@@ -223,7 +223,7 @@ func (f Facts) newStep(name string, armoryAccount store.ArmoryAccount, inTable b
 }
 
 // planAccount decides what to do with an account. armoryAccount is valid only if inTable is true.
-func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e Entry) Step {
+func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e Entry) Step {
 	if problem := accounts.CheckName(s.Name); problem != "" {
 		return s.block(problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
@@ -231,7 +231,7 @@ func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bo
 	_, exists := f.Dynamic[s.Name]
 	// The account may have been deleted since.
 	if record, ok := f.WaveRecords[s.Name]; ok && record.Revision != 0 && exists {
-		return f.planMigrated(s, record, f.describeDrift(record, armoryAccount, inTable, e))
+		return f.planMigratedAccount(s, record, f.describeDrift(record, armoryAccount, inTable, e))
 	}
 	if agent, ok := f.StaticAccounts[s.Name]; ok {
 		s.Verdict, s.Target = NoChange, fmt.Sprintf("defined in the configuration of agent %s", agent)
@@ -259,11 +259,11 @@ func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bo
 		return s.block("the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
 			fmt.Sprintf("redeploy that agent with the Fairlead image, its existing armory-agent.yml, and an enrollment token (fairlead token create --accounts %s), or pass --agent-config FILE --inline to assign the account to other agents", shell.Word(s.Name)))
 	}
-	return f.planAssignment(s, armoryAccount, e)
+	return f.planDynamicAccount(s, armoryAccount, e)
 }
 
 // planAssignment plans the creation of a dynamic account, or blocks the step if that is not possible.
-func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry) Step {
+func (f PlanInput) planDynamicAccount(s Step, armoryAccount store.ArmoryAccount, e Entry) Step {
 	var notes []string
 	var err error
 	if e.Definition != "" {
@@ -291,13 +291,13 @@ func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry
 		s.Target = "dynamic, zone " + s.Zone
 	}
 	if definitions.IsInactive(armoryAccount.Status) {
-		s.intent = intentStore
+		s.intent = intentStoreInactive
 		s.Target += ", stays INACTIVE"
 	}
-	if s = f.planExisting(s); s.Verdict != Ready {
+	if s = f.planExistingAccount(s); s.Verdict != Ready {
 		return s
 	}
-	if s.intent == intentStore {
+	if s.intent == intentStoreInactive {
 		return s
 	}
 	if reason := dynamic.CheckPlacement(s.Name, s.Zone, f.Agents); reason != "" {
@@ -322,7 +322,7 @@ func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bo
 
 // blockInvalidDefinition blocks an account whose definition cannot be parsed. If another kubeconfig is enough, it does
 // not suggest adding the account manually, which would lose its permissions.
-func (f Facts) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
+func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
 		alternative := "migrate the agent together with its configuration"
 		if f.Scope.FromClouddriver {
@@ -342,7 +342,7 @@ func (f Facts) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) S
 }
 
 // parseEntry parses the definition of an entry. It tolerates unknown keys from Clouddriver, whose releases differ.
-func (f Facts) parseEntry(e Entry) (dynamic.Definition, error) {
+func (f PlanInput) parseEntry(e Entry) (dynamic.Definition, error) {
 	if f.Scope.FromClouddriver {
 		return dynamic.ParseStored([]byte(e.Definition), f.Servers)
 	}
@@ -350,7 +350,7 @@ func (f Facts) parseEntry(e Entry) (dynamic.Definition, error) {
 }
 
 // blockIfArmoryActive blocks the step if the Armory plugin is running, because the account would be cached twice.
-func (f Facts) blockIfArmoryActive(s Step) Step {
+func (f PlanInput) blockIfArmoryActive(s Step) Step {
 	if len(f.ActiveArmoryTables) == 0 || f.Scope.ArmoryPluginOff || f.Scope.FromClouddriver {
 		return s
 	}
@@ -361,7 +361,7 @@ func (f Facts) blockIfArmoryActive(s Step) Step {
 
 // planMigrated plans an account that a wave already migrated. After the switch of plugins, Fairlead's definition takes
 // precedence, and drift is only reported.
-func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step {
+func (f PlanInput) planMigratedAccount(s Step, record store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.Prepare {
 		return s.block(fmt.Sprintf("migrated in wave %d, but %s", record.Wave, drift),
 			"run \"fairlead migrate armory --rollback --accounts "+shell.Word(s.Name)+" --yes\", then prepare again")
@@ -374,7 +374,7 @@ func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step
 	case record.Prepared && f.Scope.Prepare:
 		s.Target += ", prepared"
 	case record.Prepared:
-		s.Verdict, s.intent = Ready, intentFinish
+		s.Verdict, s.intent = Ready, intentStartCaching
 		s.Target += "; caching will start"
 		return f.blockIfArmoryActive(s)
 	}
@@ -382,7 +382,7 @@ func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step
 }
 
 // planExisting adjusts the step if a dynamic account with the same name already exists.
-func (f Facts) planExisting(s Step) Step {
+func (f PlanInput) planExistingAccount(s Step) Step {
 	existing, ok := f.Dynamic[s.Name]
 	if !ok {
 		return s
@@ -401,7 +401,7 @@ func (f Facts) planExisting(s Step) Step {
 		s.intent, s.Target = intentActivate, "existing dynamic account, activated"
 		return s
 	}
-	if !dynamic.State(existing.Row.State).IsSettled() && existing.Row.State != string(dynamic.Activating) &&
+	if !dynamic.State(existing.Row.State).IsStable() && existing.Row.State != string(dynamic.Activating) &&
 		existing.Row.State != string(dynamic.ToMigrate) || existing.Row.State == string(dynamic.DeleteFailed) {
 		return s.block("a dynamic account with this name is being deactivated or removed ("+existing.Row.State+")",
 			"wait for that to finish, then try again")

@@ -43,8 +43,8 @@ func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.A
 }
 
 // newFacts returns Facts in which the Armory account "a" is ready to migrate, modified by the given functions.
-func newFacts(change ...func(*Facts)) Facts {
-	f := Facts{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
+func newFacts(change ...func(*PlanInput)) PlanInput {
+	f := PlanInput{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},
 		WaveRecords: map[string]store.WaveAccount{},
 		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Placement: "zone eu",
@@ -55,13 +55,13 @@ func newFacts(change ...func(*Facts)) Facts {
 	return f
 }
 
-func withArmoryAccount(change func(*store.ArmoryAccount)) func(*Facts) {
-	return func(f *Facts) { change(&f.ArmoryAccounts[0]) }
+func withArmoryAccount(change func(*store.ArmoryAccount)) func(*PlanInput) {
+	return func(f *PlanInput) { change(&f.ArmoryAccounts[0]) }
 }
 
 // withExisting adds the dynamic account that a wave would create, modified by change if that is not nil.
-func withExisting(state, source string, change func(*ExistingAccount)) func(*Facts) {
-	return func(f *Facts) {
+func withExisting(state, source string, change func(*ExistingAccount)) func(*PlanInput) {
+	return func(f *PlanInput) {
 		d, _, err := definitions.Parse(f.ArmoryAccounts[0], "", nil)
 		if err != nil {
 			panic(err)
@@ -78,8 +78,8 @@ func withExisting(state, source string, change func(*ExistingAccount)) func(*Fac
 }
 
 func TestPlan_Verdicts(t *testing.T) {
-	pluginRunning := func(f *Facts) { f.ActiveArmoryTables = []string{"kubesvc_cache"} }
-	prepareAgain := func(f *Facts) {
+	pluginRunning := func(f *PlanInput) { f.ActiveArmoryTables = []string{"kubesvc_cache"} }
+	prepareAgain := func(f *PlanInput) {
 		f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 	}
 	rotated := withArmoryAccount(func(o *store.ArmoryAccount) { o.Definition = armoryDefinition(testKubeconfig(`"token":"new"`), "") })
@@ -88,8 +88,8 @@ func TestPlan_Verdicts(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name    string
-		facts   Facts
-		verdict Verdict
+		facts   PlanInput
+		verdict StepStatus
 		intent  string
 		// wantText holds substrings, separated by |, that must occur in the step's Current, Target, Problem or Fix.
 		wantText string
@@ -123,10 +123,10 @@ func TestPlan_Verdicts(t *testing.T) {
 		})), Ready, intentCreate, "dynamic, any zone"},
 		{"inactive in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
-		})), Ready, intentStore, "stays INACTIVE"},
+		})), Ready, intentStoreInactive, "stays INACTIVE"},
 		{"deactivating in Armory, without Fairlead agents", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DEACTIVATING"
-		}), func(f *Facts) { f.Agents = nil }), Ready, intentStore, ""},
+		}), func(f *PlanInput) { f.Agents = nil }), Ready, intentStoreInactive, ""},
 		{"being deleted in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DELETE_FAILED"
 		})), Blocked, "", "deleting the account"},
@@ -162,10 +162,10 @@ func TestPlan_Verdicts(t *testing.T) {
 		})), Blocked, "", "save that kubeconfig"},
 		{"an exec command with a kubeconfig override", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws"}`), "")
-		}), func(f *Facts) {
+		}), func(f *PlanInput) {
 			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig("")}
 		}), Ready, intentCreate, ""},
-		{"an invalid kubeconfig override", newFacts(func(f *Facts) {
+		{"an invalid kubeconfig override", newFacts(func(f *PlanInput) {
 			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig(`"exec":{"command":"aws"}`)}
 		}), Blocked, "", "exec: |--kubeconfigs"},
 		{"an exec command", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
@@ -179,25 +179,25 @@ func TestPlan_Verdicts(t *testing.T) {
 			o.Definition = armoryDefinition(strings.Replace(testKubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
 				`"--cluster-name","c"]}`), "10.0.0.1:6443", "a.gr7.eu-west-1.eks.amazonaws.com", 1), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"an API server that is not allowed", newFacts(func(f *Facts) {
+		{"an API server that is not allowed", newFacts(func(f *PlanInput) {
 			f.Servers = []string{"https://*.example.com"}
 		}), Blocked, "", "accounts.dynamic.servers"},
 		{"an unknown key", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(""), `,"futureKey":{"a":1}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"no Fairlead agent", newFacts(func(f *Facts) {
+		{"no Fairlead agent", newFacts(func(f *PlanInput) {
 			f.Agents = nil
 		}), Blocked, "", "no agent is connected|connect an agent"},
-		{"no agent in the zone", newFacts(func(f *Facts) {
+		{"no agent in the zone", newFacts(func(f *PlanInput) {
 			f.Agents[0].Zone = "us"
 		}), Blocked, "", `zone "eu"|--zone eu=NEW`},
-		{"a renamed zone", newFacts(func(f *Facts) {
+		{"a renamed zone", newFacts(func(f *PlanInput) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": "us"}
 		}), Ready, intentCreate, "dynamic, zone us"},
-		{"a zone mapped to any zone", newFacts(func(f *Facts) {
+		{"a zone mapped to any zone", newFacts(func(f *PlanInput) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": ""}
 		}), Ready, intentCreate, "any zone"},
-		{"no authorized agent", newFacts(func(f *Facts) {
+		{"no authorized agent", newFacts(func(f *PlanInput) {
 			f.Agents[0].Patterns = []string{"b-*"}
 		}), Blocked, "", "fairlead token create --accounts a"},
 		{"a static account", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
@@ -205,31 +205,31 @@ func TestPlan_Verdicts(t *testing.T) {
 		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
 		{"a static account whose agent was migrated", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
-		}), func(f *Facts) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
-		{"dynamic in Armory and static in Fairlead", newFacts(func(f *Facts) {
+		}), func(f *PlanInput) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
+		{"dynamic in Armory and static in Fairlead", newFacts(func(f *PlanInput) {
 			f.StaticAccounts["a"] = "new"
 		}), NoChange, "", "in the configuration of agent new"},
 		{"the plugin runs", newFacts(pluginRunning), Blocked, "", "kubesvc_cache|--prepare"},
-		{"the plugin has just been switched off", newFacts(pluginRunning, func(f *Facts) {
+		{"the plugin has just been switched off", newFacts(pluginRunning, func(f *PlanInput) {
 			f.Scope.ArmoryPluginOff = true
 		}), Ready, intentCreate, ""},
-		{"prepared while the plugin runs", newFacts(pluginRunning, func(f *Facts) {
+		{"prepared while the plugin runs", newFacts(pluginRunning, func(f *PlanInput) {
 			f.Scope.Prepare = true
 		}), Ready, intentCreate, "caching deferred"},
 		{"inactive in Armory while the plugin runs", newFacts(pluginRunning, withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
-		})), Ready, intentStore, ""},
-		{"a case conflict with a Fairlead account", newFacts(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
-		{"a case conflict with a Clouddriver account", newFacts(func(f *Facts) {
+		})), Ready, intentStoreInactive, ""},
+		{"a case conflict with a Fairlead account", newFacts(func(f *PlanInput) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
+		{"a case conflict with a Clouddriver account", newFacts(func(f *PlanInput) {
 			f.Scope.Configured = []string{"A"}
 		}), Blocked, "", `account "A"`},
-		{"Clouddriver's configuration has it", newFacts(func(f *Facts) {
+		{"Clouddriver's configuration has it", newFacts(func(f *PlanInput) {
 			f.Scope.Configured, f.Cached = []string{"a"}, []string{"a"}
 		}), Ready, intentCreate, "in Clouddriver's configuration"},
-		{"Clouddriver polls it", newFacts(func(f *Facts) {
+		{"Clouddriver polls it", newFacts(func(f *PlanInput) {
 			f.Cached = []string{"a"}
 		}), Ready, intentCreate, "polled by Clouddriver"},
-		{"released", newFacts(func(f *Facts) {
+		{"released", newFacts(func(f *PlanInput) {
 			f.Released["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
 		{"already exists", newFacts(withExisting("ACTIVE", "api", nil)), NoChange, "",
@@ -246,23 +246,23 @@ func TestPlan_Verdicts(t *testing.T) {
 		})), Blocked, "", "source: scan, state: ACTIVE"},
 		{"exists and is being deleted", newFacts(withExisting("DELETING", "migration", nil)), Blocked, "",
 			"wait for that to finish"},
-		{"already migrated", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
+		{"already migrated", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 		}), NoChange, "", "migrated in wave 3"},
-		{"created by an interrupted wave", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
+		{"created by an interrupted wave", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
-		{"created by a user after an interrupted wave", newFacts(withExisting("ACTIVE", "api", nil), func(f *Facts) {
+		{"created by a user after an interrupted wave", newFacts(withExisting("ACTIVE", "api", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), NoChange, "", ""},
 		{"prepared, and the plugin runs", newFacts(pluginRunning, withExisting("ACTIVE", "migration", nil),
-			func(f *Facts) {
+			func(f *PlanInput) {
 				f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 			}), Blocked, "", "is still running"},
-		{"prepared, and the plugin is off", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
+		{"prepared, and the plugin is off", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
-		}), Ready, intentFinish, "caching will start"},
-		{"prepared again", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
+		}), Ready, intentStartCaching, "caching will start"},
+		{"prepared again", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), NoChange, "", "prepared"},
@@ -273,28 +273,28 @@ func TestPlan_Verdicts(t *testing.T) {
 				e.Row.Revision++
 			}), prepareAgain, rotated), NoChange, "", ""},
 		{"changed in Armory after the switch", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated,
-			func(f *Facts) {
+			func(f *PlanInput) {
 				f.Scope.Prepare = false
 			}), NoChange, "", "migrated in wave 3"},
 		{"prepared again, and deleted in Armory", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain,
-			func(f *Facts) {
+			func(f *PlanInput) {
 				f.ArmoryAccounts = nil
 			}), Blocked, "", "is not in kubesvc_accounts"},
-		{"only in a file", newFacts(func(f *Facts) {
+		{"only in a file", newFacts(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
-		{"in a file, with its kubeconfig", newFacts(func(f *Facts) {
+		{"in a file, with its kubeconfig", newFacts(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
 					Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
 		{"static in the table, and in a file with its kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
-		}), func(f *Facts) {
+		}), func(f *PlanInput) {
 			f.Scope.Entries = []Entry{{File: "armory-agent.yml", Name: "a",
 				Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"in a file whose kubeconfig is missing", newFacts(func(f *Facts) {
+		{"in a file whose kubeconfig is missing", newFacts(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
 		}), Blocked, "", "no such file|--inline"},
@@ -320,7 +320,7 @@ func TestPlan_Verdicts(t *testing.T) {
 			if s.Verdict == Blocked && (s.Problem == "" || s.Fix == "" || s.Target != "") {
 				t.Errorf("blocked step needs a problem, a fix and no target: %+v", s)
 			}
-			if s.Verdict == Ready && s.intent != intentFinish &&
+			if s.Verdict == Ready && s.intent != intentStartCaching &&
 				(s.definition.Name != s.Name || len(s.definition.Kubeconfig) == 0) {
 				t.Errorf("nothing to store: %+v", s)
 			}
@@ -337,7 +337,7 @@ func jsonString(s string) string {
 }
 
 func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
-	f := newFacts(func(f *Facts) {
+	f := newFacts(func(f *PlanInput) {
 		f.ArmoryAccounts = []store.ArmoryAccount{newArmoryAccount("team-b-1"), newArmoryAccount("team-a-2"),
 			newArmoryAccount("team-a-1"), newArmoryAccount("other")}
 		f.Scope.Patterns = []string{"team-a-*", "team-b-1"}
@@ -353,7 +353,7 @@ func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
 }
 
 func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
-	steps := Plan(newFacts(func(f *Facts) { f.Groups = []string{"other", "A"} }))
+	steps := Plan(newFacts(func(f *PlanInput) { f.Groups = []string{"other", "A"} }))
 	if len(steps) != 1 || steps[0].Verdict != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
 		t.Errorf("got %+v, want the account to be blocked by the group", steps)
 	}

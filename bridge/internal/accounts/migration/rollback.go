@@ -31,7 +31,7 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 	list = slices.DeleteFunc(list, func(a store.WaveAccount) bool {
 		return id != 0 && a.Wave != id || len(patterns) > 0 && !glob.MatchAny(patterns, a.Account)
 	})
-	rows, err := s.loadRows(ctx, list)
+	rows, err := s.loadDynamicAccounts(ctx, list)
 	if err != nil {
 		return nil, err
 	}
@@ -89,13 +89,13 @@ func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.Wav
 		}
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackTimeout)
-	s.opts.Dynamic.WaitUntilSettled(waitCtx, removing)
+	s.opts.Dynamic.WaitUntilStable(waitCtx, removing)
 	cancel()
 	var batchAccounts []store.WaveAccount
 	for _, i := range batch {
 		batchAccounts = append(batchAccounts, list[i])
 	}
-	current, err := s.loadRows(ctx, batchAccounts)
+	current, err := s.loadDynamicAccounts(ctx, batchAccounts)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,8 @@ func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.Wav
 }
 
 // loadRows reads the dynamic accounts for list from the database, because another bridge may have just changed them.
-func (s *Service) loadRows(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount, error) {
+func (s *Service) loadDynamicAccounts(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount,
+	error) {
 	names := make([]string, 0, len(list))
 	for _, a := range list {
 		names = append(names, a.Account)
@@ -198,7 +199,7 @@ func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]WaveStat
 		return nil, err
 	}
 	var list []WaveStatus
-	rows, err := s.loadRows(ctx, slices.Concat(slices.Collect(maps.Values(accounts))...))
+	rows, err := s.loadDynamicAccounts(ctx, slices.Concat(slices.Collect(maps.Values(accounts))...))
 	if err != nil {
 		return nil, err
 	}

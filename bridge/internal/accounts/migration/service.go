@@ -82,7 +82,7 @@ type Result struct {
 
 // Plan returns a step for every account that matches the scope's patterns.
 func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
-	f, err := s.loadFacts(ctx, scope)
+	f, err := s.loadPlanInput(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +90,8 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 }
 
 // loadFacts reads the inputs of a plan.
-func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err error) {
-	f = Facts{
+func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, err error) {
+	f = PlanInput{
 		Scope:          scope,
 		Agents:         s.opts.Dynamic.Agents(),
 		Servers:        s.opts.Servers,
@@ -143,12 +143,12 @@ func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err erro
 	for name := range s.opts.Registry.Released() {
 		f.Released[name] = true
 	}
-	f.Dynamic, err = s.loadExisting(ctx, rows, scope.Patterns)
+	f.Dynamic, err = s.loadExistingAccounts(ctx, rows, scope.Patterns)
 	return f, err
 }
 
 // loadExisting returns the dynamic accounts that match patterns, with their decrypted kubeconfigs.
-func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
+func (s *Service) loadExistingAccounts(ctx context.Context, rows []store.DynamicAccount,
 	patterns []string) (map[string]ExistingAccount, error) {
 	found := map[string]ExistingAccount{}
 	for _, row := range rows {
@@ -202,7 +202,7 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 			remaining++
 			continue
 		}
-		if !found && step.intent != intentFinish {
+		if !found && step.intent != intentStartCaching {
 			if id, err = s.opts.Store.CreateWave(ctx, user.Name, scope.waveKey()); err != nil {
 				return 0, results, 0, err
 			}
@@ -223,8 +223,8 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 
 // migrateAccount runs one step. It returns an error only if the database fails or ctx is done.
 func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step Step, prepare bool) (Result, error) {
-	if step.intent == intentFinish {
-		return s.finishPrepared(ctx, step)
+	if step.intent == intentStartCaching {
+		return s.startCaching(ctx, step)
 	}
 	record, err := s.opts.Store.ClaimWaveAccount(ctx, store.WaveAccount{
 		Wave:     id,
@@ -304,7 +304,7 @@ func (s *Service) applyIntent(ctx context.Context, user User, intent string, ste
 }
 
 // finishPrepared starts caching for a prepared account.
-func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error) {
+func (s *Service) startCaching(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
 	record, ok, err := s.findWaveRecord(ctx, name)
 	if err != nil || !ok {

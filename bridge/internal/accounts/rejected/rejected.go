@@ -52,15 +52,15 @@ type Store interface {
 
 // Tracker tracks rejected accounts. It is safe for concurrent use.
 type Tracker struct {
-	store  Store
-	bridge string
-	log    *slog.Logger
-	wakeup chan struct{}
+	store      Store
+	bridgeName string
+	log        *slog.Logger
+	wakeup     chan struct{}
 
 	mu sync.Mutex
 	// bySession holds this bridge's rejections. all holds the rejections of all bridges as of the last poll.
-	bySession map[string][]store.Rejection
-	all       []store.Rejection
+	rejectionsBySession map[string][]store.Rejection
+	allRejections       []store.Rejection
 	// history holds the start times of current and recent rejections.
 	history map[rejectionKey]historyEntry
 }
@@ -76,12 +76,12 @@ type historyEntry struct {
 // New returns an empty Tracker. Run loads the rejections.
 func New(s Store, bridge string, log *slog.Logger) *Tracker {
 	return &Tracker{
-		store:     s,
-		bridge:    bridge,
-		log:       log,
-		wakeup:    make(chan struct{}, 1),
-		bySession: map[string][]store.Rejection{},
-		history:   map[rejectionKey]historyEntry{},
+		store:               s,
+		bridgeName:          bridge,
+		log:                 log,
+		wakeup:              make(chan struct{}, 1),
+		rejectionsBySession: map[string][]store.Rejection{},
+		history:             map[rejectionKey]historyEntry{},
 	}
 }
 
@@ -94,24 +94,24 @@ func (a *Tracker) SetRejections(session, identity, agent string, reasons map[str
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
 		if len(list) < maxAccountsPerSession {
 			r := store.Rejection{
-				Bridge:   a.bridge,
+				Bridge:   a.bridgeName,
 				Identity: truncate.Text(identity, maxNameLength),
 				Account:  truncate.Text(name, maxNameLength),
 				Agent:    truncate.Text(agent, maxNameLength),
 				Reason:   truncate.Text(reasons[name], maxReasonLength),
 			}
-			r.Since = a.recordStart(r, now.UnixMilli(), now)
+			r.Since = a.recordStartTime(r, now.UnixMilli(), now)
 			list = append(list, r)
 		}
 	}
-	for _, previous := range a.bySession[session] {
+	for _, previous := range a.rejectionsBySession[session] {
 		if !slices.ContainsFunc(list, func(r store.Rejection) bool { return r.Account == previous.Account }) {
 			delete(a.history, rejectionKey{previous.Identity, previous.Account})
 		}
 	}
-	if !slices.Equal(a.bySession[session], list) {
-		a.bySession[session] = list
-		a.notify()
+	if !slices.Equal(a.rejectionsBySession[session], list) {
+		a.rejectionsBySession[session] = list
+		a.triggerReconcile()
 	}
 }
 
@@ -119,18 +119,18 @@ func (a *Tracker) SetRejections(session, identity, agent string, reasons map[str
 func (a *Tracker) Left(session string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.bySession[session]) > 0 {
-		a.notify()
+	if len(a.rejectionsBySession[session]) > 0 {
+		a.triggerReconcile()
 	}
-	delete(a.bySession, session)
+	delete(a.rejectionsBySession, session)
 }
 
-func (a *Tracker) notify() {
+func (a *Tracker) triggerReconcile() {
 	wake.Notify(a.wakeup)
 }
 
 // recordStart records a rejection in the history and returns its earliest start time. The caller must hold a.mu.
-func (a *Tracker) recordStart(r store.Rejection, since int64, now time.Time) int64 {
+func (a *Tracker) recordStartTime(r store.Rejection, since int64, now time.Time) int64 {
 	k := rejectionKey{r.Identity, r.Account}
 	if m, ok := a.history[k]; ok {
 		since = min(since, m.since)
@@ -171,13 +171,13 @@ func (a *Tracker) reconcile(ctx context.Context) error {
 	now := time.Now()
 	a.mu.Lock()
 	for _, r := range rows {
-		a.recordStart(r, r.Since, now)
+		a.recordStartTime(r, r.Since, now)
 	}
 	maps.DeleteFunc(a.history, func(_ rejectionKey, m historyEntry) bool {
 		return now.Sub(m.lastSeen) > rejectionRetention
 	})
 	all, put, drop := a.diff(rows)
-	a.all = all
+	a.allRejections = all
 	a.mu.Unlock()
 	if err := a.store.PutRejections(ctx, put); err != nil {
 		return err
@@ -190,16 +190,16 @@ func (a *Tracker) reconcile(ctx context.Context) error {
 func (a *Tracker) diff(rows []store.Rejection) (all, put, drop []store.Rejection) {
 	// Agents with the same identity share one row.
 	desired := map[rejectionKey]store.Rejection{}
-	for _, session := range slices.Sorted(maps.Keys(a.bySession)) {
-		for _, r := range a.bySession[session] {
+	for _, session := range slices.Sorted(maps.Keys(a.rejectionsBySession)) {
+		for _, r := range a.rejectionsBySession[session] {
 			desired[rejectionKey{r.Identity, r.Account}] = r
 		}
 	}
 	for _, r := range rows {
 		k := rejectionKey{r.Identity, r.Account}
 		desiredRow, isLocal := desired[k]
-		switch isLocal = isLocal && r.Bridge == a.bridge; {
-		case r.Bridge != a.bridge && !r.BridgeDead:
+		switch isLocal = isLocal && r.Bridge == a.bridgeName; {
+		case r.Bridge != a.bridgeName && !r.BridgeDead:
 			all = append(all, r)
 		case !isLocal:
 			drop = append(drop, r)
@@ -220,12 +220,12 @@ func (a *Tracker) IsRejected(identity, account string) bool {
 		return r.Identity == truncate.Text(identity, maxNameLength) &&
 			r.Account == truncate.Text(account, maxNameLength)
 	}
-	for _, rejections := range a.bySession {
+	for _, rejections := range a.rejectionsBySession {
 		if slices.ContainsFunc(rejections, matches) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(a.all, matches)
+	return slices.ContainsFunc(a.allRejections, matches)
 }
 
 // List returns each account that any bridge rejects, with its oldest rejection, sorted by name.
@@ -233,7 +233,7 @@ func (a *Tracker) List() []Account {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	first := map[string]store.Rejection{}
-	for _, r := range a.all {
+	for _, r := range a.allRejections {
 		if other, ok := first[r.Account]; !ok || r.Since < other.Since {
 			first[r.Account] = r
 		}

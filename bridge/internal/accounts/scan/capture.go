@@ -38,14 +38,14 @@ func (s *Scanner) Capture() (c Capture, ok bool) {
 	released := s.opts.Released()
 	for _, row := range rows {
 		// A released account belongs to Clouddriver again.
-		if _, isReleased := released[row.Name]; isCaptured(row) && !isReleased {
+		if _, isReleased := released[row.Name]; isIntercepted(row) && !isReleased {
 			c.Names = append(c.Names, row.Name)
 		}
 		if Stored.IsSourceOf(row.Origin) && strings.Contains(row.Origin, digestSeparator) {
 			c.Referring = append(c.Referring, row.Name)
 		}
 	}
-	s.reports.addRequests(&c)
+	s.pluginReports.addRequests(&c)
 	return c, true
 }
 
@@ -64,8 +64,8 @@ func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err
 
 // isCaptured reports whether an account was imported when it was first stored, so that Clouddriver never served it. An
 // inactive or leaving account has been returned to Clouddriver.
-func isCaptured(row store.DynamicAccount) bool {
-	return row.Source == sourceCredentials && Stored.IsSourceOf(row.Origin) &&
+func isIntercepted(row store.DynamicAccount) bool {
+	return row.Source == sourceIntercepted && Stored.IsSourceOf(row.Origin) &&
 		dynamic.State(row.State) != dynamic.Inactive && !dynamic.State(row.State).IsLeaving()
 }
 
@@ -82,12 +82,12 @@ func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (im
 		return false, "", err
 	case a == nil:
 		return false, "", s.deleteIfOriginDeleted(ctx, name)
-	case errors.Is(a.Problem, errNotReported):
+	case errors.Is(a.Problem, errCredentialsNotReported):
 		return false, "", nil // The import follows once the plugin reports the credentials.
 	}
 	importSource := sourceScan
 	if isNew {
-		importSource = sourceCredentials
+		importSource = sourceIntercepted
 	} else if _, exists := s.opts.Dynamic.Get(name); !exists {
 		if names, err := s.opts.Store.ArmoryAccountNames(ctx); err != nil || slices.Contains(names, name) {
 			return false, "", err // Armory accounts are migrated by a wave.
@@ -100,7 +100,7 @@ func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (im
 // deleteIfOriginDeleted deletes an imported account if Clouddriver's history marks the original as deleted.
 func (s *Scanner) deleteIfOriginDeleted(ctx context.Context, name string) error {
 	row, ok := s.opts.Dynamic.Get(name)
-	if !ok || !s.effectiveRules([]store.DynamicAccount{row}).isDeletedWithOrigin(Stored, row) {
+	if !ok || !s.effectiveRules([]store.DynamicAccount{row}).shouldDeleteWithOriginal(Stored, row) {
 		return nil
 	}
 	deleted, err := s.opts.Store.IsClouddriverAccountDeleted(ctx, name)

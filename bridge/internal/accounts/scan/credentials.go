@@ -28,11 +28,11 @@ type Credentials struct {
 }
 
 // errNotReported means that the plugin has not yet reported the credentials that a definition refers to.
-var errNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
+var errCredentialsNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
 
 // credentialsRefKey returns the key by which a definition refers to external credentials. It returns "" if the
 // credentials are inline or missing.
-func credentialsRefKey(definition []byte) string {
+func externalCredentialsKey(definition []byte) string {
 	var d struct {
 		KubeconfigFile, KubeconfigContents string
 		ServiceAccount                     bool
@@ -44,7 +44,7 @@ func credentialsRefKey(definition []byte) string {
 		return "serviceAccount"
 	case d.KubeconfigFile != "":
 		return "kubeconfigFile"
-	case dynamic.IsReference(d.KubeconfigContents):
+	case dynamic.IsSecretReference(d.KubeconfigContents):
 		return "kubeconfigContents"
 	}
 	return ""
@@ -91,7 +91,7 @@ func (c Credentials) mayQuoteSecret(definition []byte) bool {
 		return false
 	}
 	return len(c.Problem) > maxProblemLength || strings.ContainsAny(c.Problem, "{\n") ||
-		dynamic.IsReference(d.KubeconfigFile) && strings.HasPrefix(c.Problem, `File "`)
+		dynamic.IsSecretReference(d.KubeconfigFile) && strings.HasPrefix(c.Problem, `File "`)
 }
 
 // inlineInto returns the definition with the credentials inlined in place of the reference.
@@ -107,7 +107,7 @@ func (c Credentials) inlineInto(definition []byte) ([]byte, error) {
 		if content, ok := c.Files[path]; ok {
 			return content, nil
 		}
-		return nil, errNotReported
+		return nil, errCredentialsNotReported
 	})
 	if err != nil {
 		return nil, err

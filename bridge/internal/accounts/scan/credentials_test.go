@@ -16,7 +16,7 @@ func TestCredentials_InlineIntoDefinition(t *testing.T) {
 		t.Errorf("missing: %s", missing)
 	}
 	definition := []byte(`{"name":"x","kubeconfigFile":"/k","context":"b","serviceAccount":false,"namespaces":["shop"]}`)
-	if _, err := c.inlineInto(definition); !errors.Is(err, errNotReported) {
+	if _, err := c.inlineInto(definition); !errors.Is(err, errCredentialsNotReported) {
 		t.Errorf("without the files: %v", err)
 	}
 	before := c.digest()
@@ -52,7 +52,7 @@ func TestCredentialsRefKey_MatchesClouddriverPrecedence(t *testing.T) {
 		`{"kubeconfigFile":"/k","serviceAccount":true}`:                      "serviceAccount",
 		`no object`: "",
 	} {
-		if got := credentialsRefKey([]byte(definition)); got != want {
+		if got := externalCredentialsKey([]byte(definition)); got != want {
 			t.Errorf("%s: %q, want %q", definition, got, want)
 		}
 	}

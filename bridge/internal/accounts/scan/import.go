@@ -13,7 +13,7 @@ import (
 // imported when a user first stored it in Clouddriver.
 const (
 	sourceScan        = "scan"
-	sourceCredentials = "credentials"
+	sourceIntercepted = "credentials"
 )
 
 // importAccount creates or updates the dynamic account for a Clouddriver account. It returns the reason if the account
@@ -32,7 +32,7 @@ func (s *Scanner) importAccount(ctx context.Context, source Source, name, import
 		_, err = s.opts.Dynamic.Adopt(ctx, dynamic.ChangeRequest{
 			Actor:        auditActor,
 			Source:       importSource,
-			UpdateSource: importSource == sourceCredentials,
+			UpdateSource: importSource == sourceIntercepted,
 			Origin:       a.Origin,
 		}, d)
 		switch {
@@ -51,27 +51,27 @@ func (s *Scanner) importAccount(ctx context.Context, source Source, name, import
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		delete(s.rejected[source], name)
+		delete(s.rejectedImports[source], name)
 		return "", nil
 	}
 	origin := a.Origin
 	if errors.Is(err, dynamic.ErrExists) || errors.Is(err, dynamic.ErrNameInUse) ||
 		errors.Is(err, dynamic.ErrStaticAccount) ||
-		errors.Is(err, dynamic.ErrNoEligibleAgent) || errors.Is(err, errNotReported) {
+		errors.Is(err, dynamic.ErrNoEligibleAgent) || errors.Is(err, errCredentialsNotReported) {
 		origin = ""
 	}
-	if previous := s.rejected[source][name]; previous.reason != err.Error() {
+	if previous := s.rejectedImports[source][name]; previous.reason != err.Error() {
 		s.opts.Log.Warn("account was not imported and remains with the built-in Kubernetes provider", "account", name, "source", string(source),
 			"reason", err)
 	}
-	s.rejected[source][name] = rejection{origin, err.Error()}
+	s.rejectedImports[source][name] = importRejection{origin, err.Error()}
 	return err.Error(), nil
 }
 
 // readAccount returns the current state of an account in a source, or nil if the source does not have it.
 func (s *Scanner) readAccount(ctx context.Context, source Source, name string) (*Account, error) {
 	if source == Configured {
-		report := s.reports.current()
+		report := s.pluginReports.currentReport()
 		if report == nil || report.Definitions[name] == nil {
 			return nil, nil
 		}
@@ -85,7 +85,7 @@ func (s *Scanner) readAccount(ctx context.Context, source Source, name string) (
 }
 
 // deleteMissing deletes the missing accounts for which ShouldDelete returns true.
-func (s *Scanner) deleteMissing(ctx context.Context, source Source, missing []string, listed int) (deleted int,
+func (s *Scanner) deleteMissingAccounts(ctx context.Context, source Source, missing []string, listed int) (deleted int,
 	err error) {
 	now := time.Now()
 	since := map[string]time.Time{}

@@ -136,7 +136,8 @@ func TestScanner_DeletesOnlyContinuouslyMissingAccounts(t *testing.T) {
 		if keepsLease() {
 			t.Error("the bridge kept the lease although it cannot detect changes to the file")
 		}
-		s.Report(Report{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
+		s.RecordPluginReport(
+			PluginReport{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
 		if !keepsLease() {
 			t.Error("the bridge gave up the lease although the plugin reports the file")
 		}

@@ -38,7 +38,7 @@ func (r Rules) matches(source Source, name string) bool {
 }
 
 // isDeletedWithOrigin reports whether an imported account must be deleted when its original in source is deleted.
-func (r Rules) isDeletedWithOrigin(source Source, row store.DynamicAccount) bool {
+func (r Rules) shouldDeleteWithOriginal(source Source, row store.DynamicAccount) bool {
 	if row.Source == SourceCopy {
 		r.Adopted = nil
 	}
@@ -113,7 +113,7 @@ func Plan(source Source, rules Rules, listing []ListedAccount, existing map[stri
 		}
 	}
 	for name, row := range existing {
-		if !listed[name] && rules.isDeletedWithOrigin(source, row) {
+		if !listed[name] && rules.shouldDeleteWithOriginal(source, row) {
 			plan.Missing = append(plan.Missing, name)
 		}
 	}

@@ -13,13 +13,13 @@ import (
 
 const (
 	// reportTTL is how long a report from the plugin is valid. The plugin reports every minute.
-	reportTTL = 3 * time.Minute
+	pluginReportTTL = 3 * time.Minute
 	// surveyPeriod is how long the plugin keeps reporting all accounts after a survey, because a user typically reviews
 	// the accounts and then acts on them.
-	surveyPeriod = 5 * time.Minute
+	fullReportPeriod = 5 * time.Minute
 	// surveyTimeout is how long the plugin has to respond to a survey. It may have to read files and query config
 	// servers and vaults.
-	surveyTimeout = 30 * time.Second
+	fullReportTimeout = 30 * time.Second
 	// pluginConnectTimeout is how long a survey waits if no plugin is connected. A disconnected plugin reconnects
 	// within a second.
 	pluginConnectTimeout = 3 * time.Second
@@ -31,7 +31,7 @@ var ErrNoPlugin = errors.New("the plugin has not reported Clouddriver's accounts
 	"With standalone bridges, this feature requires a single bridge replica (docs/dynamic-accounts.md)")
 
 // Report holds the accounts that the Clouddriver plugin reports.
-type Report struct {
+type PluginReport struct {
 	// Definitions holds the accounts from sources other than Clouddriver's database, by name.
 	Definitions map[string][]byte
 	// Credentials holds the resolved credentials of configured and stored accounts whose definitions refer to external
@@ -42,30 +42,30 @@ type Report struct {
 }
 
 // reportTracker holds the plugin's latest report and the pending requests to the plugin.
-type reportTracker struct {
-	mu         sync.Mutex
-	latest     *Report
-	receivedAt time.Time
+type pluginReportTracker struct {
+	mu           sync.Mutex
+	latestReport *PluginReport
+	receivedAt   time.Time
 	// referring holds the stored accounts whose credentials the plugin must report.
-	referring map[string]bool
+	credentialRequests map[string]bool
 	// connectedPlugins is the number of connected plugins.
 	connectedPlugins int
 	// survey counts the requests for an immediate full report. surveyedAt is the time of the last request.
-	survey     uint64
-	surveyedAt time.Time
+	fullReportSeq         uint64
+	fullReportRequestedAt time.Time
 	// captureChanged is closed and replaced when the requests change. reportReceived is closed and replaced when a
 	// report arrives.
 	captureChanged, reportReceived chan struct{}
 }
 
-func newReportTracker() *reportTracker {
-	return &reportTracker{referring: map[string]bool{}, captureChanged: make(chan struct{}),
+func newPluginReportTracker() *pluginReportTracker {
+	return &pluginReportTracker{credentialRequests: map[string]bool{}, captureChanged: make(chan struct{}),
 		reportReceived: make(chan struct{})}
 }
 
 // record stores a report. It returns the files that the credentials still need, by account, and whether the report
 // differs from the previous one.
-func (r *reportTracker) record(report Report) (missing map[string][]string, changed bool) {
+func (r *pluginReportTracker) record(report PluginReport) (missing map[string][]string, changed bool) {
 	missing = map[string][]string{}
 	for name, c := range report.Credentials {
 		if paths := c.missingFiles(); len(paths) > 0 {
@@ -74,33 +74,34 @@ func (r *reportTracker) record(report Report) (missing map[string][]string, chan
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	changed = r.latest == nil || !maps.EqualFunc(r.latest.Definitions, report.Definitions, func(a, b []byte) bool {
-		return string(a) == string(b)
-	}) || !maps.EqualFunc(r.latest.Credentials, report.Credentials, func(a, b Credentials) bool {
+	changed = r.latestReport == nil || !maps.EqualFunc(r.latestReport.Definitions, report.Definitions,
+		func(a, b []byte) bool {
+			return string(a) == string(b)
+		}) || !maps.EqualFunc(r.latestReport.Credentials, report.Credentials, func(a, b Credentials) bool {
 		return a.digest() == b.digest()
 	})
 	if len(missing) > 0 {
 		report.Survey = 0 // The next report completes the survey.
 	}
-	r.latest, r.receivedAt = &report, time.Now()
+	r.latestReport, r.receivedAt = &report, time.Now()
 	close(r.reportReceived)
 	r.reportReceived = make(chan struct{})
 	return missing, changed
 }
 
 // current returns the latest report, or nil if there is none or it has expired.
-func (r *reportTracker) current() *Report {
+func (r *pluginReportTracker) currentReport() *PluginReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.receivedAt) > reportTTL {
+	if time.Since(r.receivedAt) > pluginReportTTL {
 		return nil
 	}
-	return r.latest
+	return r.latestReport
 }
 
 // credentials returns the reported credentials of an account, and whether there are any.
-func (r *reportTracker) credentials(name string) (c Credentials, ok bool) {
-	report := r.current()
+func (r *pluginReportTracker) credentials(name string) (c Credentials, ok bool) {
+	report := r.currentReport()
 	if report == nil {
 		return c, false
 	}
@@ -109,13 +110,13 @@ func (r *reportTracker) credentials(name string) (c Credentials, ok bool) {
 }
 
 // requestCredentials requests the credentials of stored accounts from the plugin.
-func (r *reportTracker) requestCredentials(names ...string) {
+func (r *pluginReportTracker) requestCredentials(names ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	added := false
 	for _, name := range names {
-		added = added || !r.referring[name]
-		r.referring[name] = true
+		added = added || !r.credentialRequests[name]
+		r.credentialRequests[name] = true
 	}
 	if added {
 		r.notifyCaptureChanged()
@@ -123,28 +124,28 @@ func (r *reportTracker) requestCredentials(names ...string) {
 }
 
 // notifyCaptureChanged wakes the goroutines that send the Capture to plugins. The caller must hold r.mu.
-func (r *reportTracker) notifyCaptureChanged() {
+func (r *pluginReportTracker) notifyCaptureChanged() {
 	close(r.captureChanged)
 	r.captureChanged = make(chan struct{})
 }
 
 // requestReport requests a full report and waits for one that was built after the call.
-func (r *reportTracker) requestReport(ctx context.Context) (*Report, error) {
+func (r *pluginReportTracker) requestFullReport(ctx context.Context) (*PluginReport, error) {
 	r.mu.Lock()
-	timeout := surveyTimeout
+	timeout := fullReportTimeout
 	if r.connectedPlugins == 0 {
 		timeout = pluginConnectTimeout
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrNoPlugin)
 	defer cancel()
-	r.survey++
-	r.surveyedAt = time.Now()
-	number := r.survey
+	r.fullReportSeq++
+	r.fullReportRequestedAt = time.Now()
+	number := r.fullReportSeq
 	r.notifyCaptureChanged()
 	r.mu.Unlock()
 	for {
 		r.mu.Lock()
-		latest, received := r.latest, r.reportReceived
+		latest, received := r.latestReport, r.reportReceived
 		r.mu.Unlock()
 		if latest != nil && latest.Survey >= number {
 			return latest, nil
@@ -159,27 +160,27 @@ func (r *reportTracker) requestReport(ctx context.Context) (*Report, error) {
 
 // ensureRecentReport requests a full report from a connected plugin, unless there is a recent one. One API call can
 // name a thousand accounts.
-func (r *reportTracker) ensureRecentReport(ctx context.Context) error {
+func (r *pluginReportTracker) ensureRecentFullReport(ctx context.Context) error {
 	r.mu.Lock()
-	skip := r.connectedPlugins == 0 || r.latest != nil && r.latest.Survey == r.survey &&
-		time.Since(r.surveyedAt) < surveyTimeout
+	skip := r.connectedPlugins == 0 || r.latestReport != nil && r.latestReport.Survey == r.fullReportSeq &&
+		time.Since(r.fullReportRequestedAt) < fullReportTimeout
 	r.mu.Unlock()
 	if skip {
 		return nil
 	}
-	_, err := r.requestReport(ctx)
+	_, err := r.requestFullReport(ctx)
 	return err
 }
 
 // addRequests adds the pending survey and credential requests to c.
-func (r *reportTracker) addRequests(c *Capture) {
+func (r *pluginReportTracker) addRequests(c *Capture) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.Survey = r.survey
-	if time.Since(r.surveyedAt) < surveyPeriod {
+	c.Survey = r.fullReportSeq
+	if time.Since(r.fullReportRequestedAt) < fullReportPeriod {
 		c.Configured, c.Except = []string{"*"}, nil
 	}
-	for name := range r.referring {
+	for name := range r.credentialRequests {
 		if !slices.Contains(c.Referring, name) {
 			c.Referring = append(c.Referring, name)
 		}
@@ -190,9 +191,9 @@ func (r *reportTracker) addRequests(c *Capture) {
 // TrackPlugin counts a plugin as connected until done is called.
 func (s *Scanner) TrackPlugin() (done func()) {
 	add := func(n int) {
-		s.reports.mu.Lock()
-		defer s.reports.mu.Unlock()
-		s.reports.connectedPlugins += n
+		s.pluginReports.mu.Lock()
+		defer s.pluginReports.mu.Unlock()
+		s.pluginReports.connectedPlugins += n
 	}
 	add(1)
 	return func() { add(-1) }
@@ -200,15 +201,15 @@ func (s *Scanner) TrackPlugin() (done func()) {
 
 // CaptureChanged returns a channel that is closed when a new Capture must be sent to the plugin.
 func (s *Scanner) CaptureChanged() <-chan struct{} {
-	s.reports.mu.Lock()
-	defer s.reports.mu.Unlock()
-	return s.reports.captureChanged
+	s.pluginReports.mu.Lock()
+	defer s.pluginReports.mu.Unlock()
+	return s.pluginReports.captureChanged
 }
 
 // Report records the plugin's report of the accounts that Capture requested. It returns the files that the kubeconfigs
 // reference and the report lacks. The plugin must send them immediately in another report.
-func (s *Scanner) Report(report Report) (missing map[string][]string) {
-	missing, changed := s.reports.record(report)
+func (s *Scanner) RecordPluginReport(report PluginReport) (missing map[string][]string) {
+	missing, changed := s.pluginReports.record(report)
 	if changed && len(missing) == 0 {
 		wake.Notify(s.wakeup)
 	}

@@ -22,7 +22,7 @@ func (s *Scanner) Health() map[Source]Health {
 	defer s.mu.Unlock()
 	all := map[Source]Health{}
 	for _, source := range []Source{Stored, Configured} {
-		all[source] = Health{s.lastError[source] != "", len(s.rejected[source])}
+		all[source] = Health{s.lastError[source] != "", len(s.rejectedImports[source])}
 	}
 	return all
 }

@@ -50,15 +50,15 @@ type Options struct {
 
 // Scanner imports Clouddriver's accounts and keeps them in sync. It is safe for concurrent use.
 type Scanner struct {
-	opts    Options
-	wakeup  chan struct{}
-	reports *reportTracker
+	opts          Options
+	wakeup        chan struct{}
+	pluginReports *pluginReportTracker
 
 	mu sync.Mutex
 	// rejected holds the failed imports, by source and account name. missingSince records when each imported account
 	// was first missing from a listing.
-	rejected     map[Source]map[string]rejection
-	missingSince map[Source]map[string]time.Time
+	rejectedImports map[Source]map[string]importRejection
+	missingSince    map[Source]map[string]time.Time
 	// lastScanStart is when this bridge's last complete scan of each source started. The entry is deleted when another
 	// bridge holds the lease.
 	lastScanStart map[Source]time.Time
@@ -67,18 +67,18 @@ type Scanner struct {
 
 // rejection records why an account could not be imported. origin is the account's origin if its definition was at
 // fault. It is "" for a transient failure, which is retried.
-type rejection struct{ origin, reason string }
+type importRejection struct{ origin, reason string }
 
 // New returns a Scanner. Run starts the scans.
 func New(opts Options) *Scanner {
 	return &Scanner{
-		opts:          opts,
-		wakeup:        make(chan struct{}, 1),
-		reports:       newReportTracker(),
-		lastError:     map[Source]string{},
-		lastScanStart: map[Source]time.Time{},
-		rejected:      map[Source]map[string]rejection{Stored: {}, Configured: {}},
-		missingSince:  map[Source]map[string]time.Time{Stored: {}, Configured: {}},
+		opts:            opts,
+		wakeup:          make(chan struct{}, 1),
+		pluginReports:   newPluginReportTracker(),
+		lastError:       map[Source]string{},
+		lastScanStart:   map[Source]time.Time{},
+		rejectedImports: map[Source]map[string]importRejection{Stored: {}, Configured: {}},
+		missingSince:    map[Source]map[string]time.Time{Stored: {}, Configured: {}},
 	}
 }
 
@@ -128,7 +128,7 @@ func (s *Scanner) scanAndLog(parent context.Context, source Source) {
 }
 
 // errNoReport means that this bridge has no current report from a plugin to scan.
-var errNoReport = errors.New("this bridge has no account sources to scan")
+var errNoAccountSources = errors.New("this bridge has no account sources to scan")
 
 func (s *Scanner) scan(ctx context.Context, source Source) error {
 	rows, complete := s.opts.Dynamic.List()
@@ -138,7 +138,7 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	if !s.effectiveRules(rows).shouldScan(source) {
 		return nil
 	}
-	if source == Configured && s.reports.current() == nil {
+	if source == Configured && s.pluginReports.currentReport() == nil {
 		return nil // The plugin may be reporting to another bridge.
 	}
 	startedAt, leaseDuration := time.Now(), s.opts.Interval+scanTimeout
@@ -149,13 +149,13 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	acquiredAt := time.Now()
 	if !acquired {
 		s.mu.Lock()
-		s.rejected[source] = map[string]rejection{} // The lease holder reports the rejections.
+		s.rejectedImports[source] = map[string]importRejection{} // The lease holder reports the rejections.
 		delete(s.lastScanStart, source)
 		s.mu.Unlock()
 		return nil
 	}
 	listing, err := s.listSource(ctx, source)
-	if errors.Is(err, errNoReport) {
+	if errors.Is(err, errNoAccountSources) {
 		return nil
 	}
 	if err != nil {
@@ -180,9 +180,9 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 func (s *Scanner) listSource(ctx context.Context, source Source) ([]ListedAccount, error) {
 	var listing []ListedAccount
 	if source == Configured {
-		report := s.reports.current()
+		report := s.pluginReports.currentReport()
 		if report == nil {
-			return nil, errNoReport
+			return nil, errNoAccountSources
 		}
 		for _, name := range slices.Sorted(maps.Keys(report.Definitions)) {
 			listing = append(listing, ListedAccount{name, s.originWithCredentials(name,
@@ -209,7 +209,7 @@ func (s *Scanner) listSource(ctx context.Context, source Source) ([]ListedAccoun
 // originWithCredentials returns the origin of a definition, extended by the digest of the account's reported
 // credentials if there are any.
 func (s *Scanner) originWithCredentials(name, definition string) string {
-	if c, ok := s.reports.credentials(name); ok {
+	if c, ok := s.pluginReports.credentials(name); ok {
 		return shortenOrigin(definition) + digestSeparator + c.digest()
 	}
 	return definition
@@ -252,7 +252,7 @@ func (s *Scanner) syncListing(ctx context.Context, source Source, listing []List
 			result.Taken++
 		}
 	}
-	deleted, err := s.deleteMissing(ctx, source, plan.Missing, len(listing)+waiting)
+	deleted, err := s.deleteMissingAccounts(ctx, source, plan.Missing, len(listing)+waiting)
 	if err != nil {
 		return err
 	}
@@ -289,7 +289,7 @@ func (s *Scanner) rejectedOrigins(source Source) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	origins := map[string]string{}
-	for name, r := range s.rejected[source] {
+	for name, r := range s.rejectedImports[source] {
 		origins[name] = r.origin
 	}
 	return origins
@@ -303,18 +303,18 @@ func (s *Scanner) pruneRejections(source Source, rules Rules, listing []ListedAc
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.rejected[source], func(name string, _ rejection) bool { return !selected[name] })
+	maps.DeleteFunc(s.rejectedImports[source], func(name string, _ importRejection) bool { return !selected[name] })
 }
 
 func (s *Scanner) rejectedAccounts(source Source) []RejectedAccount {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var list []RejectedAccount
-	for _, name := range slices.Sorted(maps.Keys(s.rejected[source])) {
+	for _, name := range slices.Sorted(maps.Keys(s.rejectedImports[source])) {
 		if len(list) == maxReportedRejections {
 			break
 		}
-		list = append(list, RejectedAccount{name, s.rejected[source][name].reason})
+		list = append(list, RejectedAccount{name, s.rejectedImports[source][name].reason})
 	}
 	return list
 }

@@ -12,7 +12,7 @@ import (
 
 // ErrNotReplaced means that an account's stored kubeconfig cannot be replaced in its current state. The wrapping error
 // gives the reason.
-var ErrNotReplaced = errors.New("nothing was replaced")
+var ErrKubeconfigNotReplaced = errors.New("nothing was replaced")
 
 // ReplaceWithReference replaces the kubeconfig in Clouddriver's storage by a reference to the encrypted kubeconfig of
 // the dynamic account. If scrubHistory is true, it also irreversibly replaces the kubeconfig in Clouddriver's earlier
@@ -21,7 +21,7 @@ func (s *Scanner) ReplaceWithReference(ctx context.Context, actorName, name stri
 	row, exists := s.opts.Dynamic.Get(name)
 	if state := dynamic.State(row.State); exists && Stored.IsSourceOf(row.Origin) && state != dynamic.Active &&
 		state != dynamic.Orphaned {
-		return fmt.Errorf("account %q is %s, so Clouddriver still needs its kubeconfig; retry when the account is %s: %w", name, state, dynamic.Active, ErrNotReplaced)
+		return fmt.Errorf("account %q is %s, so Clouddriver still needs its kubeconfig; retry when the account is %s: %w", name, state, dynamic.Active, ErrKubeconfigNotReplaced)
 	}
 	reference := store.KubeconfigPlaceholder(name)
 	var scrubbed *string
@@ -77,20 +77,20 @@ func (s *Scanner) updateStoredKubeconfig(ctx context.Context, actorName, name st
 	case !exists:
 		return fmt.Errorf("account %q: %w", name, dynamic.ErrNotFound)
 	case !Stored.IsSourceOf(row.Origin) || isDeleting(row):
-		return fmt.Errorf("account %q was not imported from Clouddriver's account storage (accounts.dynamic.scan.stored): %w", name, ErrNotReplaced)
+		return fmt.Errorf("account %q was not imported from Clouddriver's account storage (accounts.dynamic.scan.stored): %w", name, ErrKubeconfigNotReplaced)
 	}
 	stored, found, err := s.opts.Store.ClouddriverAccount(ctx, name)
 	switch {
 	case err != nil:
 		return err
 	case !found || !isOriginUnchanged(row.Origin, storedOrigin(stored.ModifiedAt)):
-		return fmt.Errorf("account %q was just changed or deleted in Clouddriver; retry after the next scan: %w", name, ErrNotReplaced)
+		return fmt.Errorf("account %q was just changed or deleted in Clouddriver; retry after the next scan: %w", name, ErrKubeconfigNotReplaced)
 	}
 	var body map[string]json.RawMessage
 	var current string
 	if json.Unmarshal(stored.Body, &body) != nil || json.Unmarshal(body["kubeconfigContents"], &current) != nil ||
-		credentialsRefKey(stored.Body) != "" {
-		return fmt.Errorf("account %q has no inline kubeconfig in Clouddriver's storage: %w", name, ErrNotReplaced)
+		externalCredentialsKey(stored.Body) != "" {
+		return fmt.Errorf("account %q has no inline kubeconfig in Clouddriver's storage: %w", name, ErrKubeconfigNotReplaced)
 	}
 	next, err := update(current)
 	if err != nil || next == current && scrubbed == nil {
@@ -108,7 +108,7 @@ func (s *Scanner) updateStoredKubeconfig(ctx context.Context, actorName, name st
 		return err
 	}
 	if !done {
-		return fmt.Errorf("account %q was just changed in Clouddriver; retry the command: %w", name, ErrNotReplaced)
+		return fmt.Errorf("account %q was just changed in Clouddriver; retry the command: %w", name, ErrKubeconfigNotReplaced)
 	}
 	// The modification time has changed, so import now instead of at the next scan.
 	_, err = s.importAccount(ctx, Stored, name, row.Source)

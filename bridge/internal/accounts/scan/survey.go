@@ -45,16 +45,16 @@ func (a *Account) parse(servers []string) (dynamic.Definition, error) {
 // resolveAccount returns an Account whose definition includes the external credentials that the plugin reported.
 func (s *Scanner) resolveAccount(source Source, name, origin string, definition []byte) *Account {
 	a := &Account{Name: name, Source: source, Origin: s.originWithCredentials(name, origin), Definition: definition}
-	key := credentialsRefKey(definition)
+	key := externalCredentialsKey(definition)
 	if key == "" {
 		return a
 	}
 	a.HasExternalCredentials = true
 	if source == Stored {
-		s.reports.requestCredentials(name)
+		s.pluginReports.requestCredentials(name)
 	}
-	err := errNotReported
-	if c, ok := s.reports.credentials(name); ok {
+	err := errCredentialsNotReported
+	if c, ok := s.pluginReports.credentials(name); ok {
 		a.Definition, err = c.inlineInto(definition)
 	}
 	if err != nil {
@@ -99,8 +99,8 @@ func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 		}
 		for _, a := range page {
 			stored[a.Name] = a
-			if credentialsRefKey(a.Body) != "" {
-				s.reports.requestCredentials(a.Name)
+			if externalCredentialsKey(a.Body) != "" {
+				s.pluginReports.requestCredentials(a.Name)
 			}
 		}
 		if len(page) < pageSize {
@@ -108,7 +108,7 @@ func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 		}
 		after = page[len(page)-1].Name
 	}
-	report, err := s.reports.requestReport(ctx)
+	report, err := s.pluginReports.requestFullReport(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -135,13 +135,13 @@ func (s *Scanner) GetAccount(ctx context.Context, name string) (*Account, error)
 	source := Stored
 	a, err := s.readAccount(ctx, source, name)
 	switch {
-	case err != nil || a != nil && !errors.Is(a.Problem, errNotReported):
+	case err != nil || a != nil && !errors.Is(a.Problem, errCredentialsNotReported):
 		return a, err
 	case a == nil:
 		source = Configured
-		err = s.reports.ensureRecentReport(ctx)
+		err = s.pluginReports.ensureRecentFullReport(ctx)
 	default:
-		_, err = s.reports.requestReport(ctx)
+		_, err = s.pluginReports.requestFullReport(ctx)
 	}
 	if err != nil {
 		return nil, err

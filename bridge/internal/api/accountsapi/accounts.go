@@ -91,7 +91,7 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 			list = append(list, a)
 		}
 	}
-	list = l.withRejected(l.withDynamicAccounts(list))
+	list = l.withRejectedAccounts(l.withDynamicAccounts(list))
 	for _, a := range list {
 		a.Freeze = l.Freeze(a.GetName())
 		a.Health = string(accounthealth.Of(a))
@@ -150,7 +150,7 @@ func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Accou
 
 // withRejected adds the rejected accounts. If another agent serves such an account, the rejection becomes its problem,
 // unless it already has one.
-func (l *Accounts) withRejected(list []*adminv1.Account) []*adminv1.Account {
+func (l *Accounts) withRejectedAccounts(list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
 		byName[a.GetName()] = a

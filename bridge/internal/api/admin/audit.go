@@ -22,14 +22,14 @@ type AuditStore interface {
 
 // Audit authorizes changes and records them in the audit log.
 type Audit struct {
-	store  AuditStore
-	bridge string
-	log    *slog.Logger
+	store      AuditStore
+	bridgeName string
+	log        *slog.Logger
 }
 
 // NewAudit returns an Audit whose entries name the given bridge.
 func NewAudit(auditStore AuditStore, bridge string, log *slog.Logger) *Audit {
-	return &Audit{store: auditStore, bridge: bridge, log: log}
+	return &Audit{store: auditStore, bridgeName: bridge, log: log}
 }
 
 // AuthorizeRequest returns the change that a request makes, or nil for a read, and an error if the caller lacks
@@ -55,8 +55,8 @@ func (a *Audit) Authorize(ctx context.Context, c *Change) error {
 }
 
 const (
-	auditTimeout    = 5 * time.Second
-	maxAuditEntries = 1000
+	auditWriteTimeout = 5 * time.Second
+	maxAuditEntries   = 1000
 )
 
 // Record writes a change and its outcome to the log and to the audit log. If the audit log cannot be written, the
@@ -69,15 +69,15 @@ func (a *Audit) Record(ctx context.Context, c *Change, err error) {
 	if err != nil {
 		outcome = err.Error()
 	}
-	a.log.Info("audit", "actor", caller.Name, "role", string(caller.Role), "remote", caller.remote, "action", c.Action,
-		"target", c.Target, "detail", c.Detail, "outcome", outcome)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
+	a.log.Info("audit", "actor", caller.Name, "role", string(caller.Role), "remote", caller.remoteHost, "action",
+		c.Action, "target", c.Target, "detail", c.Detail, "outcome", outcome)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditWriteTimeout)
 	defer cancel()
 	writeErr := a.store.AddAuditEntry(ctx, store.AuditEntry{
 		Actor:   truncate.Text(caller.Name, 255),
 		Role:    string(caller.Role),
-		Remote:  truncate.Text(caller.remote, 64),
-		Bridge:  truncate.Text(a.bridge, 190),
+		Remote:  truncate.Text(caller.remoteHost, 64),
+		Bridge:  truncate.Text(a.bridgeName, 190),
 		Action:  truncate.Text(c.Action, 64),
 		Target:  truncate.Text(c.Target, 512),
 		Detail:  truncate.Text(c.Detail, 2048),

@@ -13,7 +13,7 @@ import (
 type Caller struct {
 	identity.Identity
 
-	remote string
+	remoteHost string
 }
 
 type callerKey struct{}

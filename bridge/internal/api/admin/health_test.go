@@ -34,14 +34,14 @@ func TestReadyz_FailsUntilStartupOrTimeout(t *testing.T) {
 		{"a database outage after startup", time.Hour, time.Minute, true, noDatabase, http.StatusOK,
 			"ok\n[-] no database\n"},
 	} {
-		s := &Server{token: "the token of an operator", opts: Options{Probes: Probes{
+		s := &Server{adminToken: "the token of an operator", opts: Options{Probes: Probes{
 			Started: time.Now().Add(-test.started), StartupTimeout: test.limit,
 			Ready:    func() (bool, string) { return test.complete, "waits for its database" },
 			Problems: func() []string { return test.problems },
 		}}}
 		recorder, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/readyz", nil)
 		request.RemoteAddr = "127.0.0.1:4711"
-		request.Header.Set("Authorization", "Bearer "+s.token)
+		request.Header.Set("Authorization", "Bearer "+s.adminToken)
 		s.readyz(recorder, request)
 		if recorder.Code != test.code || recorder.Body.String() != test.body {
 			t.Errorf("%s: %d %q, want %d %q", test.name, recorder.Code, recorder.Body, test.code, test.body)
@@ -53,7 +53,7 @@ func TestReadyz_FailsUntilStartupOrTimeout(t *testing.T) {
 func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	const secret = "the database 10.1.2.3:3306 does not answer"
 	tokens := identity.NewTokenManager(unavailableTokenStore{}, slog.New(slog.DiscardHandler))
-	s := &Server{token: "the token of an operator", opts: Options{
+	s := &Server{adminToken: "the token of an operator", opts: Options{
 		Log: slog.New(slog.DiscardHandler), Tokens: tokens,
 		Probes: Probes{Started: time.Now(), Ready: func() (bool, string) { return true, "" },
 			Problems: func() []string { return []string{secret, "account prod: no route to host"} }},
@@ -67,9 +67,9 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 		{"a local caller without a token", "/healthz", "127.0.0.1:1", "", false},
 		{"a wrong token", "/healthz", "127.0.0.1:1", "guessed", false},
 		{"a token that cannot be looked up", "/healthz", "127.0.0.1:1", "fla_guessed", false},
-		{"a remote token in plaintext", "/healthz", "192.0.2.7:1", s.token, false},
-		{"an operator", "/healthz", "127.0.0.1:1", s.token, true},
-		{"an operator", "/readyz", "127.0.0.1:1", s.token, true},
+		{"a remote token in plaintext", "/healthz", "192.0.2.7:1", s.adminToken, false},
+		{"an operator", "/healthz", "127.0.0.1:1", s.adminToken, true},
+		{"an operator", "/readyz", "127.0.0.1:1", s.adminToken, true},
 	} {
 		request, recorder := httptest.NewRequest(http.MethodGet, c.path, nil), httptest.NewRecorder()
 		request.RemoteAddr = c.remote

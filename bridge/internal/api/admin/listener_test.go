@@ -59,7 +59,7 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cert := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-			s := &Server{token: "the token of an operator",
+			s := &Server{adminToken: "the token of an operator",
 				opts: Options{Plaintext: c.allowPlaintext, Log: slog.New(slog.DiscardHandler),
 					Certificate: func() (*tls.Certificate, error) { return cert, nil },
 					Procedures:  adminv1connect.UnimplementedAdminServiceHandler{}}}
@@ -98,7 +98,7 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				request.Header.Set("Authorization", "Bearer "+s.token)
+				request.Header.Set("Authorization", "Bearer "+s.adminToken)
 				response, err := (&http.Client{Transport: transport}).Do(request)
 				if err != nil {
 					t.Fatal(err)

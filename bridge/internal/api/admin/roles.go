@@ -26,10 +26,10 @@ type Change struct {
 
 // These messages describe the permissions that requests require.
 const (
-	RequiresOperator     = "this action requires the operator role"
-	requiresManager      = "this action requires the operator or account-manager role"
-	RequiresTokenManager = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
-	RequiresGroupManager = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
+	RequiresOperator          = "this action requires the operator role"
+	requiresOperatorOrManager = "this action requires the operator or account-manager role"
+	RequiresTokenManager      = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
+	RequiresGroupManager      = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
 )
 
 // classifyRequest returns the change that a request makes, or nil for a read, which every role may do. An unknown

@@ -34,7 +34,7 @@ func Mount(mux *http.ServeMux, audit *Audit, routes []Route) {
 					Action:      "dynamic.call",
 					Target:      request.Method + " " + request.URL.Path,
 					Allowed:     CallerOf(request.Context()).isOperatorOrManager(),
-					Requirement: requiresManager,
+					Requirement: requiresOperatorOrManager,
 				}
 				if err := audit.Authorize(request.Context(), c); err != nil {
 					respond.Error(w, err)

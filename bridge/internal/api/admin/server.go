@@ -54,8 +54,8 @@ type Options struct {
 
 // Server serves the admin endpoint.
 type Server struct {
-	opts  Options
-	token string
+	opts       Options
+	adminToken string
 }
 
 // New returns a Server. It reads the token file, and creates the file if it does not exist.
@@ -64,7 +64,7 @@ func New(opts Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin.tokenFile: %w", err)
 	}
-	return &Server{opts: opts, token: token}, nil
+	return &Server{opts: opts, adminToken: token}, nil
 }
 
 // Run listens and serves until ctx is done.

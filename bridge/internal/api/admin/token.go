@@ -150,7 +150,7 @@ func (s *Server) hasValidToken(r *http.Request) bool {
 // authenticate returns the identity for a token.
 func (s *Server) authenticate(ctx context.Context, token string) (identity.Identity, error) {
 	// Compare hashes, so that timing does not reveal the token's length.
-	want, got := sha256.Sum256([]byte(s.token)), sha256.Sum256([]byte(token))
+	want, got := sha256.Sum256([]byte(s.adminToken)), sha256.Sum256([]byte(token))
 	if subtle.ConstantTimeCompare(want[:], got[:]) == 1 {
 		return identity.Identity{Name: "admin.tokenFile", Role: identity.RoleOperator}, nil
 	}

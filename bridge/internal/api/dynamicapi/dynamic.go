@@ -29,7 +29,7 @@ const (
 	// maxAccountsPerRequest limits the number of accounts in one request.
 	maxAccountsPerRequest = limits.AccountsPerRequest
 	// maxWait limits how long a request waits for its accounts to settle.
-	maxWait = 2 * time.Minute
+	maxWaitDuration = 2 * time.Minute
 )
 
 // These are the result codes.
@@ -40,7 +40,7 @@ const (
 	CodeExists   = "exists"
 	CodeInvalid  = "invalid"
 	CodeDenied   = "denied"
-	CodeUnknown  = "unknown"
+	CodeNotFound = "unknown"
 	CodeConflict = "conflict"
 	CodeFailed   = "failed"
 )
@@ -71,7 +71,7 @@ type Accounts interface {
 		created bool, err error)
 	Transition(ctx context.Context, w dynamic.ChangeRequest, name string, kind dynamic.EventKind,
 		zone string) (store.DynamicAccount, error)
-	WaitUntilSettled(ctx context.Context, names []string)
+	WaitUntilStable(ctx context.Context, names []string)
 }
 
 // Dynamic serves the admin API procedures and REST routes for dynamic accounts.
@@ -168,11 +168,11 @@ func WithError(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrNameInUse):
 		r.Code = CodeExists
 	case errors.Is(err, dynamic.ErrNotFound):
-		r.Code = CodeUnknown
+		r.Code = CodeNotFound
 	case errors.Is(err, dynamic.ErrDanglingReference):
 		r.Code = CodeInvalid
 	case errors.Is(err, dynamic.ErrInvalidState), errors.Is(err, dynamic.ErrStaticAccount),
-		errors.Is(err, dynamic.ErrNoEligibleAgent), errors.Is(err, scan.ErrNotReplaced):
+		errors.Is(err, dynamic.ErrNoEligibleAgent), errors.Is(err, scan.ErrKubeconfigNotReplaced):
 		r.Code = CodeConflict
 	default:
 		r.Code = CodeFailed
@@ -237,7 +237,7 @@ func (d *Dynamic) expandPatterns(names []string) (list []string, unknown []*admi
 		if !found {
 			unknown = append(unknown, &adminv1.DynamicResult{
 				Name:   name,
-				Code:   CodeUnknown,
+				Code:   CodeNotFound,
 				Reason: "no matching dynamic account",
 			})
 		}
@@ -268,9 +268,9 @@ func (d *Dynamic) AwaitResults(ctx context.Context, results []*adminv1.DynamicRe
 	if wait <= 0 || dryRun {
 		return nil
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, min(wait, maxWait))
+	waitCtx, cancel := context.WithTimeout(ctx, min(wait, maxWaitDuration))
 	defer cancel()
-	d.Accounts.WaitUntilSettled(waitCtx, names)
+	d.Accounts.WaitUntilStable(waitCtx, names)
 	for _, r := range results {
 		if IsFailure(r.GetCode()) {
 			continue
@@ -417,7 +417,7 @@ func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 		if m.GetDryRun() {
 			return nil, connect.NewError(connect.CodeInvalidArgument, errDryRunUnsupported)
 		}
-		results, err := d.sealAccounts(ctx, m.GetNames(), m.GetChange() == changeSeal, m.GetHistory())
+		results, err := d.replaceOrRestoreKubeconfigs(ctx, m.GetNames(), m.GetChange() == changeSeal, m.GetHistory())
 		if err != nil {
 			return nil, err
 		}

@@ -120,8 +120,8 @@ func parseOptions(r *http.Request) (PutOptions, error) {
 	}
 	if text := r.URL.Query().Get("wait"); text != "" {
 		var err error
-		if opts.Wait, err = time.ParseDuration(text); err != nil || opts.Wait < 0 || opts.Wait > maxWait {
-			errs = append(errs, fmt.Errorf("wait: invalid value %q: must be a duration of at most %s, such as 10s", text, maxWait))
+		if opts.Wait, err = time.ParseDuration(text); err != nil || opts.Wait < 0 || opts.Wait > maxWaitDuration {
+			errs = append(errs, fmt.Errorf("wait: invalid value %q: must be a duration of at most %s, such as 10s", text, maxWaitDuration))
 		}
 	}
 	return opts, errors.Join(errs...)
@@ -130,7 +130,7 @@ func parseOptions(r *http.Request) (PutOptions, error) {
 // restPost handles POST /v1/accounts, whose body is one account or a list.
 func (d *Dynamic) restPost(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := ReadDefinitions(r)
-	d.restStore(w, r, definitions, err)
+	d.restPutAll(w, r, definitions, err)
 }
 
 // restPut handles PUT /v1/accounts/{name}, whose body is one account.
@@ -146,10 +146,10 @@ func (d *Dynamic) restPut(w http.ResponseWriter, r *http.Request) {
 			err = fmt.Errorf("name: %q in the request body does not match %q in the path", named.Name, name)
 		}
 	}
-	d.restStore(w, r, definitions, err)
+	d.restPutAll(w, r, definitions, err)
 }
 
-func (d *Dynamic) restStore(w http.ResponseWriter, r *http.Request, definitions []json.RawMessage, err error) {
+func (d *Dynamic) restPutAll(w http.ResponseWriter, r *http.Request, definitions []json.RawMessage, err error) {
 	opts, err2 := parseOptions(r)
 	if err = errors.Join(err, err2); err != nil {
 		WriteRequestError(w, err)
@@ -185,7 +185,7 @@ func (d *Dynamic) writeResults(w http.ResponseWriter, results []*adminv1.Dynamic
 		case IsFailure(r.GetCode()):
 			failures++
 		case !opts.DryRun && !opts.Synchronous && r.GetAccount() != nil &&
-			!dynamic.State(r.GetAccount().GetState()).IsSettled():
+			!dynamic.State(r.GetAccount().GetState()).IsStable():
 			status = http.StatusAccepted
 		}
 	}
@@ -202,7 +202,7 @@ func (d *Dynamic) writeResults(w http.ResponseWriter, results []*adminv1.Dynamic
 func HTTPStatus(code string) int { return httpStatusByCode[code] }
 
 var httpStatusByCode = map[string]int{CodeInvalid: http.StatusBadRequest, CodeDenied: http.StatusForbidden,
-	CodeUnknown: http.StatusNotFound, CodeExists: http.StatusConflict,
+	CodeNotFound: http.StatusNotFound, CodeExists: http.StatusConflict,
 	CodeConflict: http.StatusConflict, CodeFailed: http.StatusServiceUnavailable}
 
 // ReadDefinitions reads a JSON object, or a list of objects, from the request body.

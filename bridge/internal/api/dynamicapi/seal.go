@@ -35,8 +35,8 @@ var errDryRunUnsupported = errors.New("dry_run: not supported for seal and unsea
 
 // sealAccounts replaces the stored kubeconfigs of accounts by references if seal is true, and restores them otherwise.
 // Each account is handled independently. names may contain patterns.
-func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, history bool) ([]*adminv1.DynamicResult,
-	error) {
+func (d *Dynamic) replaceOrRestoreKubeconfigs(ctx context.Context, names []string, seal,
+	history bool) ([]*adminv1.DynamicResult, error) {
 	if err := d.ValidateBatch(len(names)); err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
 			respond.ErrorMessage(w, http.StatusBadRequest, errDryRunUnsupported.Error())
 			return
 		}
-		results, err := d.sealAccounts(r.Context(), []string{r.PathValue("name")}, seal, history)
+		results, err := d.replaceOrRestoreKubeconfigs(r.Context(), []string{r.PathValue("name")}, seal, history)
 		d.writeResults(w, results, err, PutOptions{Synchronous: true})
 	}
 }

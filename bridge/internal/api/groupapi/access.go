@@ -23,7 +23,7 @@ func (g *Groups) Authorize(ctx context.Context, name string) error {
 	if !found {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
-	return authorizer(ctx)(spec)
+	return newGroupAuthorizer(ctx)(spec)
 }
 
 // AuthorizeCommand reports whether name is a group. If it is, the error explains why the caller cannot run a kubectl
@@ -59,7 +59,7 @@ func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
 
 // authorizer checks definitions against the caller's permissions. It ignores except, zones and labels, which only
 // narrow a group, and which agents partly control.
-func authorizer(ctx context.Context) group.Authorizer {
+func newGroupAuthorizer(ctx context.Context) group.Authorizer {
 	caller := admin.CallerOf(ctx)
 	return func(spec groupspec.Spec) error {
 		if caller.CanManage(spec.Name) && caller.CanGrant(spec.Accounts) {

@@ -89,7 +89,7 @@ func (g *Groups) SyncGroup(ctx context.Context,
 func (g *Groups) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
 	actor := admin.CallerOf(ctx).Name
-	if err := toConnectError(g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, authorizer(ctx))); err != nil {
+	if err := toConnectError(g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, newGroupAuthorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
@@ -98,7 +98,7 @@ func (g *Groups) SetGroup(ctx context.Context,
 // DeleteGroup deletes a dynamic group.
 func (g *Groups) DeleteGroup(ctx context.Context,
 	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
-	if err := toConnectError(g.Registry.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
+	if err := toConnectError(g.Registry.Delete(ctx, r.Msg.GetName(), newGroupAuthorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil

@@ -36,12 +36,12 @@ func (g *Groups) ListRollouts(ctx context.Context,
 	}
 	response := &adminv1.ListRolloutsResponse{}
 	for _, status := range list {
-		response.Rollouts = append(response.Rollouts, rolloutMessage(status))
+		response.Rollouts = append(response.Rollouts, rolloutToProto(status))
 	}
 	return connect.NewResponse(response), nil
 }
 
-func rolloutMessage(s group.RolloutStatus) *adminv1.Rollout {
+func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.Execution,
 		Started: timestamppb.New(s.Started), Updated: timestamppb.New(s.Updated), State: s.State, Reason: s.Reason,

@@ -21,7 +21,7 @@ const (
 	// warningTTL is how long a rollout is reported after it has stopped.
 	warningTTL = 24 * time.Hour
 	// maxHalted limits the rollouts that are considered, and maxWarnings those that are described.
-	maxHalted, maxWarnings = 1000, 10
+	maxHaltedRollouts, maxWarnings = 1000, 10
 )
 
 // History finds rollouts across all groups.
@@ -36,7 +36,7 @@ type Warning struct{ Text, Fix string }
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
 // first. The number of queries does not depend on the number of groups.
 func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	halted, err := history.HaltedRollouts(ctx, warningTTL, maxHalted)
+	halted, err := history.HaltedRollouts(ctx, warningTTL, maxHaltedRollouts)
 	if err != nil || len(halted) == 0 {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 	for _, spec := range groups.Specs() {
 		exists[spec.Name] = true
 	}
-	halted = slices.DeleteFunc(unresolved(halted, succeeded), func(r store.RolloutSummary) bool {
+	halted = slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
 		return !exists[r.Group]
 	})
 	for _, r := range halted[:min(len(halted), maxWarnings)] {
@@ -114,16 +114,16 @@ func overflowWarning(rest []store.RolloutSummary) Warning {
 
 // unresolved returns the halted rollouts that no later success has resolved. Of several attempts at the same change,
 // it returns only the first in the list.
-func unresolved(halted, succeeded []store.RolloutSummary) (list []store.RolloutSummary) {
+func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.RolloutSummary) {
 	type resource struct{ group, key string }
 	successes := map[resource][]store.RolloutSummary{}
 	for _, r := range succeeded {
-		key := resource{r.Group, unversioned(targetKey(r.Target))}
+		key := resource{r.Group, trimVersionSuffix(targetKey(r.Target))}
 		successes[key] = append(successes[key], r)
 	}
 	attempts := map[resource][]string{}
 	for _, r := range halted {
-		key := resource{r.Group, unversioned(targetKey(r.Target))}
+		key := resource{r.Group, trimVersionSuffix(targetKey(r.Target))}
 		resolved := slices.ContainsFunc(successes[key], func(s store.RolloutSummary) bool { return resolves(s, r) })
 		if !resolved && !slices.Contains(attempts[key], r.Verb) {
 			attempts[key] = append(attempts[key], r.Verb)
@@ -135,9 +135,9 @@ func unresolved(halted, succeeded []store.RolloutSummary) (list []store.RolloutS
 
 var (
 	// keepsVersion matches the verbs that leave each member on the version that it has.
-	keepsVersion  = regexp.MustCompile(`scale|resize|restart|pause|resume`)
-	countSuffix   = regexp.MustCompile(` and \d+ more$`)
-	versionSuffix = regexp.MustCompile(`-v\d{3,}$`)
+	versionPreservingVerbs = regexp.MustCompile(`scale|resize|restart|pause|resume`)
+	countSuffix            = regexp.MustCompile(` and \d+ more$`)
+	versionSuffix          = regexp.MustCompile(`-v\d{3,}$`)
 )
 
 // resolves reports whether a success makes a halted rollout of the same resource irrelevant. For a versioned resource,
@@ -149,7 +149,7 @@ func resolves(success, halted store.RolloutSummary) bool {
 	case targetKey(success.Target) != targetKey(halted.Target):
 		return success.Verb == "deploy" || success.Verb == "apply"
 	}
-	return success.Verb == halted.Verb || !keepsVersion.MatchString(success.Verb)
+	return success.Verb == halted.Verb || !versionPreservingVerbs.MatchString(success.Verb)
 }
 
 // targetKey returns the same key for "shop/Deployment web and 2 more" and "shop/deployment web".
@@ -162,4 +162,4 @@ func targetKey(target string) string {
 	return ref.Key()
 }
 
-func unversioned(key string) string { return versionSuffix.ReplaceAllString(key, "") }
+func trimVersionSuffix(key string) string { return versionSuffix.ReplaceAllString(key, "") }

@@ -25,7 +25,7 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 		{"delete of that version", replicaSet, "eu", "delete", "shop/replicaSet web-v003", 2, true},
 		{"delete of another version", replicaSet, "eu", "delete", "shop/replicaSet web-v001", 2, false},
 	} {
-		got := unresolved([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, StartedAt: 1}},
+		got := unresolvedRollouts([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, StartedAt: 1}},
 			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, StartedAt: c.startedAt}})
 		if resolved := len(got) == 0; resolved != c.resolved {
 			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
@@ -34,7 +34,7 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 }
 
 func TestUnresolved_ReportsNewestAttemptOnly(t *testing.T) {
-	got := unresolved([]store.RolloutSummary{
+	got := unresolvedRollouts([]store.RolloutSummary{
 		{ID: "new", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", StartedAt: 2},
 		{ID: "old", Group: "eu", Verb: "deploy", Target: "shop/Deployment web", StartedAt: 1},
 	}, nil)

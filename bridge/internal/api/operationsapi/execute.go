@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	maxFrameBytes  = 64 << 10
-	defaultTimeout = 10 * time.Minute
-	maxTimeout     = limits.OperationTimeout
+	maxFrameBytes         = 64 << 10
+	defaultExecuteTimeout = 10 * time.Minute
+	maxExecuteTimeout     = limits.OperationTimeout
 )
 
 // Execute runs a kubectl command line on an account or a group, and streams the output and exit code that Clouddriver
@@ -55,8 +55,8 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	ctx = call.WithCaller(ctx, call.Caller{User: user})
 	ctx, verb, target := operations.Describe(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
-	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maxTimeout.Milliseconds()))) * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultTimeout))
+	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maxExecuteTimeout.Milliseconds()))) * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultExecuteTimeout))
 	defer cancel()
 	start := time.Now()
 	outcome, err := runner.Run(ctx, m.GetAccount(), op, mutation, out)

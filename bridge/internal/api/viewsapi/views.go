@@ -104,14 +104,14 @@ func (v *Views) ListApplications(ctx context.Context,
 		}
 		response.Applications = append(response.Applications, &adminv1.Application{
 			Name:     key.Name,
-			Accounts: accountsFromAgents(writers[id]),
+			Accounts: accountsFromCachingAgents(writers[id]),
 		})
 	}
 	return connect.NewResponse(response), nil
 }
 
 // accountsFromAgents returns the sorted accounts in caching agent names such as "prod/KubernetesCoreCachingAgent[1/1]".
-func accountsFromAgents(agents []string) (accounts []string) {
+func accountsFromCachingAgents(agents []string) (accounts []string) {
 	for _, agent := range agents {
 		if account, _, ok := strings.Cut(agent, "/"); ok {
 			accounts = append(accounts, account)

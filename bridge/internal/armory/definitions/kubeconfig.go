@@ -24,7 +24,7 @@ type KubeconfigReferenceError struct {
 
 // Error omits the value, because an encrypted:noop! reference contains the secret itself.
 func (e *KubeconfigReferenceError) Error() string {
-	if dynamic.IsReference(e.value) {
+	if dynamic.IsSecretReference(e.value) {
 		return e.key + " references a secret, and kubesvc_accounts has no copy of the kubeconfig"
 	}
 	return e.key + " references a file, and kubesvc_accounts has no copy of the kubeconfig"
@@ -37,7 +37,7 @@ var kubernetesNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,2
 func (e *KubeconfigReferenceError) Secret() *Secret {
 	_, reference, _ := strings.Cut(e.value, ":")
 	parameters, ok := strings.CutPrefix(reference, "k8s!")
-	if !ok || !dynamic.IsReference(e.value) {
+	if !ok || !dynamic.IsSecretReference(e.value) {
 		return nil
 	}
 	params := map[string]string{}
@@ -71,7 +71,7 @@ func inlineKubeconfig(raw map[string]json.RawMessage, override string) (notes []
 		value, _ := decodeString(raw[key])
 		switch {
 		case content != "" || value == "":
-		case key != "kubeconfigFile" && !dynamic.IsReference(value):
+		case key != "kubeconfigFile" && !dynamic.IsSecretReference(value):
 			content = value
 		default:
 			if content = findResolvedKubeconfig(raw); content == "" {

@@ -57,7 +57,7 @@ func (a *adoptFlags) listAdoptedAccounts(d *migrationClient) ([]*adminv1.WaveAcc
 	}
 	var adopted []*adminv1.WaveAccount
 	for _, w := range waves {
-		if patterns := w.GetAccountsAsked(); len(patterns) == 0 || patterns[0] != migration.ClouddriverMarker {
+		if patterns := w.GetAccountsAsked(); len(patterns) == 0 || patterns[0] != migration.ClouddriverWaveMarker {
 			continue
 		}
 		for _, account := range w.GetAccounts() {

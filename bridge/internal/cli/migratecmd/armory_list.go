@@ -58,7 +58,7 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 // the wave.
 func wavePatterns(w *adminv1.Wave) string {
 	patterns := w.GetAccountsAsked()
-	if len(patterns) > 0 && patterns[0] == migration.ClouddriverMarker {
+	if len(patterns) > 0 && patterns[0] == migration.ClouddriverWaveMarker {
 		return strings.Join(patterns[1:], ",") + " (adopt)"
 	}
 	return strings.Join(patterns, ",")
