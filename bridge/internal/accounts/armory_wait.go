@@ -9,13 +9,16 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file pauses accounts that were not migrated while the Armory Scale Agent serves them, because Spinnaker would
-// show every resource twice. Like the accounts of a migration wave, they are paused before their first attach. The wait
-// ends for all accounts once Clouddriver calls a bridge, because the Fairlead plugin is inactive while the Armory
-// plugin is enabled. It ends for one account when the Armory Scale Agent stops serving the account, or when a user
-// resumes it.
+// This file pauses the caching of an account that was not migrated and that the Armory Scale Agent still serves.
+// Otherwise Spinnaker would show every resource twice. The account is paused before its first attach, like an account
+// in a migration wave.
+//
+// The pause ends for one account when the Armory Scale Agent stops serving the account, or when a user resumes it. The
+// pause ends for all accounts when Clouddriver calls a bridge, because the Fairlead plugin makes no calls while the
+// Armory plugin is enabled.
 
-// armoryPollInterval is how often a bridge checks whether accounts must keep waiting.
+// armoryPollInterval is how often a bridge checks whether the Armory Scale Agent still serves the accounts that were
+// paused for that reason.
 const armoryPollInterval = 5 * time.Second
 
 // pauseIfServedByArmory pauses a new account if the Armory Scale Agent still serves it.
@@ -41,7 +44,7 @@ func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account)
 	return nil
 }
 
-// endArmoryWaits resumes the accounts that the Armory Scale Agent no longer serves.
+// resumeArmoryPausedAccounts resumes the accounts that the Armory Scale Agent no longer serves.
 func (r *Registry) resumeArmoryPausedAccounts(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(r.WaitingForArmory()))
 	if len(names) == 0 {
@@ -59,7 +62,8 @@ func (r *Registry) resumeArmoryPausedAccounts(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	for _, name := range names {
-		if _, isWaiting := r.waitingForArmory[name]; isWaiting { // False if a user has paused the account since.
+		// A pause by a user removes this entry, and must stay in effect.
+		if _, isWaiting := r.waitingForArmory[name]; isWaiting {
 			delete(r.waitingForArmory, name)
 			delete(r.paused, name)
 		}

@@ -17,11 +17,11 @@ import (
 // an agent that was misconfigured with the name would take over the account, its pipelines and its rows whenever the
 // correct agent restarts.
 
-// conflictKey identifies an agent instance and the account that it declared.
+// clusterConflictKey identifies an agent instance and the account that it declared.
 type clusterConflictKey struct{ account, instance string }
 
-// maxConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected agents
-// stay rejected until they declare their accounts again.
+// maxClusterConflicts limits the number of recorded conflicts. At the limit, all records are cleared, and the affected
+// agents stay rejected until they declare their accounts again.
 const maxClusterConflicts = 10_000
 
 // checkClusterBinding returns the reason to reject a declaration whose name is bound to another cluster, and records
@@ -73,8 +73,8 @@ func matchesBinding(bound, d *linkv1.Account) bool {
 		bound.GetDynamic() != 0 && d.GetDynamic() != 0
 }
 
-// bindCluster returns the declaration to store. It preserves the existing binding if the agent reports no cluster, or
-// has not read the cluster's UID yet.
+// withClusterBinding returns the declaration to store. It preserves the existing binding if the agent reports no
+// cluster, or has not read the cluster's UID yet.
 func (r *Registry) withClusterBinding(d *linkv1.Account) *linkv1.Account {
 	r.mu.Lock()
 	var bound []string
@@ -97,8 +97,9 @@ func (r *Registry) withClusterBinding(d *linkv1.Account) *linkv1.Account {
 	return d
 }
 
-// loadUnknown reads declared accounts that are not in memory from the database, because a declaration that another
-// bridge just accepted also binds the name. If the query fails, it returns the names that it could not verify.
+// loadMissingAccounts queries the database for the declared accounts that are not in memory. Another bridge may have
+// just bound one of their names to a cluster. If the query fails, loadMissingAccounts returns the names that it could
+// not verify.
 func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.Account) (unverified map[string]bool,
 	err error) {
 	var unknown []string
@@ -127,7 +128,7 @@ func (r *Registry) loadMissingAccounts(ctx context.Context, declared []*linkv1.A
 		if err != nil {
 			continue // poll logs the error.
 		}
-		r.writeSeq++ // A concurrent poll may have missed this row.
+		r.writeSeq++ // Count this as a write, so that a concurrent poll that missed the row does not drop it.
 		a.lastWriteSeq = r.writeSeq
 		r.put(row.Name, a)
 	}

@@ -22,17 +22,18 @@ const maxNameLength = limits.AccountNameBytes
 
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// Scope defines which accounts an agent's identity may serve. For any other account, it returns the reason for the
-// rejection and how to fix it.
+// Scope defines which accounts an agent's identity may serve. For any other account, DenialReason returns the reason
+// for the rejection and how to fix it.
 type Scope interface {
 	DenialReason(account string) string
 	// Subject returns a unique name for the identity.
 	Subject() string
 }
 
-// Declare validates and stores an agent's account declarations, and returns their verdicts in the same order. After a
-// database error, the affected accounts have no verdict, and the agent must declare all accounts again. Unchanged
-// declarations are accepted without a database query.
+// Declare validates and stores an agent's account declarations. It returns one linkv1.AccountVerdict for each
+// declaration, in the same order, which accepts or rejects the account. After a database error, the result omits the
+// affected accounts, and the agent must declare all accounts again. Unchanged declarations are accepted without a
+// database query.
 //
 // dynamicAccounts decides which dynamic accounts the agent may serve. If it is nil, the agent may serve all of them.
 func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope, dynamicAccounts DynamicAccounts,
@@ -232,7 +233,8 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 		return nil
 	}
 	if facts.GetProblem() != "" && len(facts.GetNamespaces()) == 0 {
-		// Every cluster has namespaces, so the agent has not read the cluster yet. Keep the previous values.
+		// Every cluster has namespaces, so an empty list means that the agent has not read the cluster yet. Keep the
+		// previous values.
 		merged := proto.CloneOf(facts)
 		merged.Namespaces, merged.CustomResources = existing.Facts.GetNamespaces(), existing.Facts.GetCustomResources()
 		if merged.GetServerVersion() == "" {

@@ -21,7 +21,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 	if r.opts.RemoveAfter <= 0 {
 		return nil
 	}
-	// The in-memory state may be stale if this process or the database was suspended.
+	// Refresh first, because the in-memory state may be stale if this process or the database was suspended.
 	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil {
 		return err
 	}

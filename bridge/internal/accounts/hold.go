@@ -9,19 +9,23 @@ import (
 )
 
 const (
-	// holdTTL is how long a hold lasts without renewal, and holdRenewInterval is how often it is renewed.
+	// cleanupLockTTL is how long the lock that HoldNew takes lasts without renewal. cleanupLockRenewInterval is how
+	// often the lock is renewed.
 	cleanupLockTTL           = time.Minute
 	cleanupLockRenewInterval = 20 * time.Second
 )
 
-// HoldNew blocks the first attach of new accounts on all bridges until ctx is done. It calls onHeld once the registry
-// lists every account that can have cached rows, except for accounts that are being removed, which it passes to onHeld.
-// It returns an error if the database or onHeld fails, or if an account is being handed over to Clouddriver.
+// HoldNew takes a lock for Clouddriver's cleanup. Until ctx is done, the lock blocks the first attach of new accounts
+// on all bridges.
 //
-// If ctx is canceled with a specific cause, such as the shutdown of this bridge, the caller still needs the hold. The
-// hold is then left to expire.
+// HoldNew calls onHeld once it has the lock and has refreshed the registry. Every account that can have cached rows is
+// then either in the registry or being removed. onHeld receives the accounts that are being removed. HoldNew returns an
+// error if the database or onHeld fails, or if an account was just released to Clouddriver.
+//
+// If ctx is canceled with a specific cause, such as the shutdown of this bridge, the caller still needs the lock. The
+// lock is then left to expire.
 func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) error) error {
-	holder := rand.Text() // One row per hold: several Clouddrivers can share a bridge.
+	holder := rand.Text() // Each call gets its own lock row, because several Clouddrivers can share a bridge.
 	if err := r.opts.Store.BlockNewAccounts(ctx, holder, cleanupLockTTL); err != nil {
 		return err
 	}
@@ -65,7 +69,7 @@ func (r *Registry) HoldNew(ctx context.Context, onHeld func(leaving []Account) e
 	}
 }
 
-// removingAccounts reads the accounts whose rows any bridge is deleting. List no longer returns these accounts.
+// loadAccountsBeingRemoved reads the accounts whose rows any bridge is deleting. List no longer returns these accounts.
 func (r *Registry) loadAccountsBeingRemoved(ctx context.Context) ([]Account, error) {
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
 	if err != nil {

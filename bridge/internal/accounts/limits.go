@@ -22,7 +22,7 @@ type Limits struct {
 	MaxAccountsPerIdentity, MaxBytesPerIdentity int
 }
 
-// usage is the amount that a set of accounts counts toward the limits.
+// quotaUsage is the number of accounts in a set and the total size of their declarations. Both count toward Limits.
 type quotaUsage struct{ accounts, bytes int }
 
 func (u quotaUsage) add(a *accountEntry, sign int) quotaUsage {
@@ -90,8 +90,8 @@ func newOverLimitCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	return v
 }
 
-// ownerKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account. Older
-// bridges ignore it.
+// ownerJSONKey is an extra JSON key in a stored declaration. It holds the identity that first declared the account.
+// Older bridges ignore it.
 const ownerJSONKey = "@broughtBy"
 
 // encodeDeclaration returns the JSON to store for a declaration and its owner.
@@ -104,7 +104,7 @@ func encodeDeclaration(d *linkv1.Account, owner string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The object is never empty, because a declaration always has a name.
+	// Append the owner key to the JSON object. The comma is valid because a declaration always has a name.
 	return strings.TrimSuffix(string(text), "}") + `,"` + ownerJSONKey + `":` + string(value) + "}", nil
 }
 

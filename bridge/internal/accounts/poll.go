@@ -14,7 +14,7 @@ import (
 const (
 	// pollInterval is how often a bridge polls the database for changes by other bridges.
 	pollInterval = 2 * time.Second
-	// removalInterval is how often a bridge checks for removals that a dead bridge left unfinished.
+	// removalCheckInterval is how often a bridge checks for removals that a dead bridge left unfinished.
 	removalCheckInterval = time.Minute
 	// tombstoneTTL is how long the row of a removed account is kept, so that every bridge sees the removal.
 	tombstoneTTL = 2*pollInterval + time.Second
@@ -82,7 +82,7 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Skip the merge if possible: there can be thousands of accounts, and they rarely change.
+	// Skip the merge if its inputs are unchanged. There can be thousands of accounts, and they rarely change.
 	unchanged := !needsDirectory && r.lastMerge.digest == r.revisionsDigest && r.lastMerge.writeSeq == writesBefore &&
 		r.lastMerge.memoryVersion == edits && maps.Equal(r.lastMerge.releases, releases)
 	if !unchanged {
@@ -101,15 +101,16 @@ func (r *Registry) pollLocked(ctx context.Context) error {
 	return nil
 }
 
-// mergeState records the inputs of the last merge.
+// lastMergeInputs records the inputs of the last call to mergeFromDatabase.
 type lastMergeInputs struct {
 	digest string
-	// localWrites and edits are the values of the registry's counters at that merge.
+	// writeSeq and memoryVersion are the values of the Registry fields with the same names at that merge.
 	writeSeq, memoryVersion uint64
 	releases                map[string]int64
 }
 
-// merge updates the registry from the database and returns the new value of r.edits. The caller must hold r.pollMu.
+// mergeFromDatabase updates the registry from the database and returns the new value of r.memoryVersion. The caller
+// must hold r.pollMu.
 func (r *Registry) mergeFromDatabase(ctx context.Context, writesBefore uint64, needsDirectory bool,
 	revisions map[string]uint64, releases map[string]int64) (edits uint64, err error) {
 	var changedNames []string
@@ -124,7 +125,7 @@ func (r *Registry) mergeFromDatabase(ctx context.Context, writesBefore uint64, n
 	if err != nil {
 		return 0, err
 	}
-	if needsDirectory { // Without its sessions, a new account would look long disconnected.
+	if needsDirectory { // Load the sessions first, or a new account would appear disconnected.
 		if err := r.opts.Directory.Refresh(ctx); err != nil {
 			return 0, err
 		}
@@ -147,8 +148,8 @@ func (r *Registry) readRevisions(ctx context.Context) (map[string]uint64, error)
 	return revisions, err
 }
 
-// notifyRemovals notifies sessions of the accounts that another bridge is removing, before the accounts are dropped
-// here. It skips released accounts, which stay declared.
+// notifyRemovals notifies sessions of the accounts that another bridge is removing, before this registry drops the
+// accounts. It skips released accounts, which agents continue to declare.
 func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint64, releases map[string]int64) {
 	var leaving []string
 	r.mu.Lock()
@@ -165,8 +166,8 @@ func (r *Registry) notifyRemovals(writesBefore uint64, revisions map[string]uint
 	}
 }
 
-// applyRows merges the rows that a poll read when r.localWrites was writesBefore. Later writes by this bridge are
-// newer, and are preserved.
+// applyRows merges the rows that a poll read into memory. writesBefore is the value of r.writeSeq when the poll
+// started. Accounts that this bridge wrote after that are newer than the rows, and are preserved.
 func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, rows []store.Account) (edits uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,8 +194,9 @@ func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, r
 	return r.memoryVersion
 }
 
-// resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are alive, one of
-// them may still be working, so only those that were also unfinished in the previous pass are completed.
+// resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are running, one
+// of them may still be working on a removal. In that case, resumeRemovals completes only the removals that were also
+// unfinished in its previous run.
 func (r *Registry) resumeRemovals(ctx context.Context) error {
 	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil { // Refresh bridges and releases.
 		return err

@@ -55,20 +55,21 @@ type DynamicAccounts interface {
 	Admission() store.AdmissionFunc
 }
 
-// Directory tracks the connected agents and the live bridges.
+// Directory tracks the connected agents and the running bridges.
 type Directory interface {
 	// LocalSessions and RemoteSessions return the sessions that serve an account, on this bridge and on other bridges.
 	LocalSessions(account string) []*store.Agent
 	RemoteSessions(account string) []*store.Agent
 	// LastServed returns the last time that this bridge saw the account being served.
 	LastServed(account string) time.Time
-	// OtherBridges returns the other live bridges.
+	// OtherBridges returns the other running bridges.
 	OtherBridges() []store.Bridge
 	// PollingSince returns the time since which the directory has been polled without a long gap.
 	PollingSince() time.Time
 	// Refresh updates the directory from the database.
 	Refresh(ctx context.Context) error
-	// Poll calls f at every interval. It is meant for tasks that poll the same database.
+	// Poll calls f once per interval until ctx is done. It is meant for periodic tasks that query the directory's
+	// database.
 	Poll(ctx context.Context, interval time.Duration, what string, f func(context.Context) error) error
 }
 
@@ -88,7 +89,8 @@ type Options struct {
 	// IsPluginActive reports whether the Clouddriver plugin calls this bridge, which it does only if the Armory Scale
 	// Agent plugin is disabled. A nil function means false.
 	IsPluginActive func() bool
-	// FindGroup returns the group that has a name, ignoring case, or "" if there is none. It may be nil.
+	// FindGroup returns the name of the group that matches name case-insensitively, or "" if there is none. It may be
+	// nil.
 	FindGroup func(ctx context.Context, name string) (string, error)
 	// Policy returns the configured policy for an account. It may be nil.
 	Policy func(account string) Policy
@@ -100,11 +102,11 @@ type Options struct {
 // Registry holds all accounts. It is safe for concurrent use.
 type Registry struct {
 	opts Options
-	// overLimit counts the declarations that were rejected because of Limits.
+	// overLimitCounter counts the declarations that were rejected because of Limits.
 	overLimitCounter *prometheus.CounterVec
 	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
 	pollMu sync.Mutex
-	// revisions and their digest are from the last poll. pollMu guards them and lastMerge.
+	// revisions and revisionsDigest are from the last poll. pollMu guards them and lastMerge.
 	revisions       map[string]uint64
 	revisionsDigest string
 	lastMerge       lastMergeInputs
@@ -112,7 +114,7 @@ type Registry struct {
 	lastPollStart time.Time
 
 	mu sync.Mutex
-	// onLeaving is the listener that OnLeaving registered, or nil.
+	// removalListener is the function that OnLeaving registered, or nil.
 	removalListener func(account string)
 	accounts        map[string]*accountEntry
 	// totalUsage is the usage of all accounts, and usageByOwner is the usage of each identity.
@@ -121,21 +123,22 @@ type Registry struct {
 	loaded       bool
 	listRevision uint64
 	changed      chan struct{}
-	// localWrites counts the changes that this bridge made.
+	// writeSeq increases with every change that this bridge makes, so that a poll can detect changes made after it
+	// started.
 	writeSeq uint64
-	// edits counts how often an in-memory account was replaced or dropped.
+	// memoryVersion increases whenever an in-memory account is added, replaced or dropped.
 	memoryVersion uint64
 	// released maps the accounts that Clouddriver polls itself to the time of their release.
 	released map[string]time.Time
 	// paused maps the accounts whose caching is paused to the start of the pause.
 	paused map[string]time.Time
-	// waiting holds the paused accounts that the Armory Scale Agent still serves.
+	// waitingForArmory holds the paused accounts that the Armory Scale Agent still serves.
 	waitingForArmory map[string]time.Time
-	// conflicts holds the declarations that were rejected because their name is bound to another cluster.
+	// clusterConflicts holds the declarations that were rejected because their name is bound to another cluster.
 	clusterConflicts map[clusterConflictKey]*linkv1.Account
 	// removing holds the accounts that this bridge is removing.
 	removing map[string]bool
-	// unfinished holds the removals and releases by other bridges that were incomplete in the last pass of
+	// unfinishedRemovals holds the removals and releases by other bridges that were incomplete in the last run of
 	// resumeRemovals.
 	unfinishedRemovals map[string]bool
 	// tombstones maps removed accounts that still have a row to the time of their removal. See purgeTombstones.
@@ -149,7 +152,7 @@ type accountEntry struct {
 	owner            string // identity that first declared the account, or ""
 	declarationBytes int    // size of the declaration
 	revision         uint64 // revision of the database row
-	lastWriteSeq     uint64 // Registry.localWrites at this bridge's last change
+	lastWriteSeq     uint64 // Registry.writeSeq at this bridge's last change
 }
 
 // New returns an empty registry. Run loads the accounts.
@@ -176,7 +179,7 @@ func (r *Registry) OnLeaving(f func(account string)) {
 	r.removalListener = f
 }
 
-// notifyLeaving calls the OnLeaving listener for an account that is about to be removed.
+// notifyRemovalListener calls the OnLeaving listener for an account that is about to be removed.
 func (r *Registry) notifyRemovalListener(account string) {
 	r.mu.Lock()
 	listener := r.removalListener
@@ -274,8 +277,9 @@ func (r *Registry) notifyChangedLocked() {
 	r.changed = make(chan struct{})
 }
 
-// hasVisibleChange reports whether a and b differ for Clouddriver. Of the facts, only the custom resources are pushed
-// to Clouddriver. It requests the namespaces on demand.
+// hasVisibleChange reports whether Clouddriver would see a difference between a and b. It compares the declarations and
+// the clusters' custom resources. Other cluster information is not pushed to Clouddriver, which requests the namespaces
+// on demand.
 func hasVisibleChange(a, b *accountEntry) bool {
 	if a == nil || b == nil {
 		return a != b

@@ -25,7 +25,7 @@ const (
 // existed.
 func (r *Registry) Release(ctx context.Context, name string) (deleted int, found bool, err error) {
 	known, err := r.opts.Store.Accounts(ctx, []string{name})
-	if err != nil || len(known) == 0 { // If already released, the remaining rows are Clouddriver's.
+	if err != nil || len(known) == 0 { // The account is unknown or already released. Any cached rows are Clouddriver's.
 		return 0, r.IsReleased(name), err
 	}
 	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {
@@ -57,9 +57,9 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	return deleted + more, true, err
 }
 
-// awaitCleanup waits for a running Clouddriver cleanup to finish (see HoldNew). That cleanup uses the caching agents
-// that existed when it started, so it would delete the rows of the new caching agents for this account. The next
-// cleanup waits until those are loaded.
+// awaitClouddriverCleanup waits for a running Clouddriver cleanup to finish (see HoldNew). A cleanup keeps only the
+// rows of the caching agents that existed when it started. A running cleanup would therefore delete the rows that
+// Clouddriver writes for the released account. Later cleanups wait until Clouddriver has loaded the account.
 func (r *Registry) awaitClouddriverCleanup(ctx context.Context, name string) error {
 	for start := time.Now(); ; {
 		held, err := r.opts.Store.HandOverAccount(ctx, name)

@@ -39,11 +39,11 @@ func (h Health) String() string {
 	return strings.ToUpper(string(h[:1])) + string(h[1:])
 }
 
-// NeedsAttention reports whether the account fails for a reason that nobody chose.
+// NeedsAttention reports whether the account has an unintended problem. A pause or a freeze is intentional.
 func (h Health) NeedsAttention() bool { return h == Degraded || h == Disconnected }
 
-// Of returns the health that the bridge reported. It derives the health from the other fields if the bridge reported
-// none, as 0.2.0 and earlier do, or a value that this version does not know.
+// Of returns the health that the bridge reported for an account. Bridges of 0.2.0 and earlier report no health, and
+// newer bridges may report an unknown value. In both cases, Of derives the health from the account's other fields.
 func Of(a *adminv1.Account) Health {
 	if reported := Health(a.GetHealth()); slices.Contains(All(), reported) {
 		return reported
@@ -58,7 +58,8 @@ func Of(a *adminv1.Account) Health {
 		}
 		return Healthy
 	case "paused":
-		// During a migration, the problem only explains the pause.
+		// A problem that names the Armory Scale Agent is only the reason for the pause, so it does not degrade the
+		// account.
 		if a.GetProblem() != "" && !strings.HasPrefix(a.GetProblem(), "the Armory Scale Agent ") {
 			return Degraded
 		}
@@ -71,7 +72,7 @@ func Of(a *adminv1.Account) Health {
 	return Disconnected
 }
 
-// Connection returns a label for whether an agent serves the account.
+// Connection returns the display text for an account's connection state, such as "Connected" or "Not assigned".
 func Connection(a *adminv1.Account) string {
 	switch a.GetState() {
 	case "connected", "paused":

@@ -15,10 +15,11 @@ import (
 type Catalog struct {
 	registry *accounts.Registry
 	policy   func(account string) accounts.Policy
-	// isLeaving reports whether a dynamic account is being removed. Clouddriver must drop the account before its agents
-	// do.
+	// isBeingRemoved reports whether a dynamic account is being removed. Clouddriver must stop using the account before
+	// its agents stop serving it.
 	isBeingRemoved func(account string) bool
-	// labels returns the labels of a dynamic account, which are not sent to its agents.
+	// dynamicLabels returns the labels of a dynamic account. Its declaration lacks them, because agents do not receive
+	// them.
 	dynamicLabels func(account string) map[string]string
 }
 
@@ -37,7 +38,8 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 // IsComplete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
-// partition separates the accounts that Clouddriver should list from the dynamic accounts that are being removed.
+// partitionByRemoval separates the accounts that Clouddriver should list from the dynamic accounts that are being
+// removed.
 func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, complete bool) {
 	all, _, complete := c.registry.List()
 	for _, a := range all {
@@ -79,7 +81,8 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 	if policy.GetAll() {
 		view.Types = append(view.Types, cats.NativeTypes()...)
 	}
-	// A configured kind may omit its API group. The name that the cluster reports includes the group.
+	// The policy may name a kind without its API group, so also add the matching custom resources under the qualified
+	// names that the cluster reports.
 	for _, r := range a.Facts.GetCustomResources() {
 		if policy.GetAll() || matchesKind(policy.GetKinds(), r.GetKubernetesKind()) {
 			view.Types = append(view.Types, cats.ParseType(r.GetKubernetesKind()))

@@ -34,13 +34,13 @@ func (s *Service) checkServableInMemory(name string) string {
 func (*Service) Admission() store.AdmissionFunc { return CheckAdmission }
 
 // CheckAdmission returns the reason why a dynamic account in the given state must not be stored in the registry, or ""
-// if it may be. An empty state means that the account does not exist. An account that is being removed is admitted only
-// if it is still listed.
+// if it may be. An empty state means that the account does not exist. listed is true if the registry already has the
+// account, which is required for an account that is being removed.
 func CheckAdmission(state string, listed bool) string {
 	switch s := State(state); {
 	case s == "":
 		return "the dynamic account no longer exists"
-	// Accounts that will be retried may return to their previous agents.
+	// ToMigrate and Failed are admitted because the next attempt may assign the account to its previous agents.
 	case s.isAssigned(), s == ToMigrate, s == Failed, s.IsLeaving() && listed:
 		return ""
 	}

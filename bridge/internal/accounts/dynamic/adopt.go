@@ -31,7 +31,7 @@ func (s *Service) Adopt(ctx context.Context, req ChangeRequest, d Definition) (s
 	})
 }
 
-// updateSource updates the source of an otherwise unchanged account, if req asks for that.
+// updateSource stores req.Source in an otherwise unchanged account. It does nothing unless req.UpdateSource is set.
 func (s *Service) updateSource(ctx context.Context, row store.DynamicAccount, req ChangeRequest) (err error) {
 	for range maxWriteAttempts {
 		if !req.UpdateSource || row.Source == req.Source {

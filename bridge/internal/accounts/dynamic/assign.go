@@ -27,8 +27,8 @@ type sessionState struct {
 	Session
 
 	placement string
-	// declared maps the dynamic accounts that the agent declared to their revisions. sent holds the last assignment of
-	// each account.
+	// declaredRevisions maps the dynamic accounts that the agent declared to their revisions. sentAssignments holds the
+	// last assignment that was sent for each account.
 	declaredRevisions map[string]uint64
 	sentAssignments   map[string]assignment
 }
@@ -36,11 +36,11 @@ type sessionState struct {
 type assignment struct {
 	revision uint64
 	attempt  int
-	// rejections counts consecutive rejections. resendAt is when the assignment is sent again, in states that do not
-	// try other agents first.
+	// rejectionCount counts consecutive rejections by the agent. resendAt is when the assignment is sent again. It does
+	// not apply to an activating account, which moves to another placement instead.
 	rejectionCount int
 	resendAt       time.Time
-	// previousSent is true if the previous revision was sent after this assignment.
+	// previousRevisionSent is true if the previous revision was sent after this assignment.
 	previousRevisionSent bool
 }
 
@@ -61,7 +61,8 @@ func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 		sess.declaredRevisions[d.GetName()] = d.GetDynamic()
 		if result, ok := s.assignmentResults[d.GetName()][info.ID]; ok && result.Problem != "" &&
 			result.Revision == d.GetDynamic() {
-			s.recordAssignmentResult(sess, s.rows[d.GetName()], "") // The agent serves the account after all.
+			// The agent now serves the account, so clear its rejection.
+			s.recordAssignmentResult(sess, s.rows[d.GetName()], "")
 		}
 	}
 	s.mu.Unlock()
@@ -118,8 +119,8 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 	s.triggerReconcile()
 }
 
-// recordResult records an agent's result for the current attempt, and queues it for the other bridges. An empty problem
-// means that the agent serves the account after all. The caller must hold s.mu.
+// recordAssignmentResult records an agent's result for the current attempt, and queues it for the other bridges. An
+// empty problem clears an earlier rejection. The caller must hold s.mu.
 func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAccount, problem string) {
 	previous := s.assignmentResults[row.Name][sess.ID]
 	result := store.AssignmentResult{
@@ -142,7 +143,7 @@ func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAc
 	}), result)
 }
 
-// cacheResult stores an assignment result in memory. The caller must hold s.mu.
+// cacheAssignmentResult stores an assignment result in memory. The caller must hold s.mu.
 func (s *Service) cacheAssignmentResult(result store.AssignmentResult) {
 	if s.assignmentResults[result.Account] == nil {
 		s.assignmentResults[result.Account] = map[string]store.AssignmentResult{}
@@ -150,7 +151,7 @@ func (s *Service) cacheAssignmentResult(result store.AssignmentResult) {
 	s.assignmentResults[result.Account][result.Session] = result
 }
 
-// flushResults writes the assignment results of this bridge's agents to the database, for the other bridges.
+// flushAssignmentResults writes the assignment results of this bridge's agents to the database, for the other bridges.
 func (s *Service) flushAssignmentResults(ctx context.Context) error {
 	s.mu.Lock()
 	unsaved := s.unsavedResults
@@ -283,7 +284,7 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			revision: row.Revision,
 			attempt:  row.Attempt,
 			resendAt: now.Add(maxRetryDelay),
-		} // An agent can lose an assignment without reporting it.
+		} // Resend eventually even without a rejection, because an agent can lose an assignment silently.
 		if previous := sess.sentAssignments[name]; previous.revision == next.revision &&
 			previous.attempt == next.attempt {
 			next.rejectionCount = previous.rejectionCount

@@ -31,7 +31,8 @@ type Definition struct {
 	KeepKubeconfig bool
 }
 
-// agentKeys are the keys of the agent configuration that apply to dynamic accounts. The agent validates their values.
+// agentConfigKeys are the keys of the agent configuration that apply to dynamic accounts. The agent validates their
+// values.
 var agentConfigKeys = []string{
 	"context",
 	"insecure",
@@ -56,7 +57,7 @@ var agentConfigKeys = []string{
 	"rawResourcesEndpointConfig",
 }
 
-// parsedKeys are the keys that Parse handles itself.
+// bridgeHandledKeys are the keys that Parse interprets on the bridge.
 var bridgeHandledKeys = []string{
 	"name",
 	"zoneId",
@@ -102,7 +103,8 @@ var ignoredKeys = []string{
 // maxDefinitionBytes is the maximum size of a definition without its kubeconfig.
 const maxDefinitionBytes = limits.DefinitionBytes
 
-// Parse parses an account definition that a user or an API client submitted. See MinifyKubeconfig for servers.
+// Parse parses an account definition that a user or an API client submitted. servers lists the API servers that its
+// kubeconfig may use (see MinifyKubeconfig).
 func Parse(content []byte, servers []string) (Definition, error) {
 	return parse(content, servers, rejectUnknownKeys)
 }
@@ -126,7 +128,7 @@ func ParseStored(content []byte, servers []string) (Definition, error) {
 func parse(content []byte, servers []string, onUnknown func(map[string]json.RawMessage) error) (Definition, error) {
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(content, &raw); err != nil {
-		// The error may quote a credential.
+		// Do not wrap the JSON error, because it may quote a credential.
 		return Definition{}, errors.New("an account must be a JSON object")
 	}
 	d := Definition{}
@@ -169,7 +171,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	case kubeconfig == "" && agentKubeconfig == "":
 		return d, errors.New("kubeconfigContents: required field is missing")
 	case agentKubeconfig != "":
-		// The kubeconfig for Clouddriver is not needed.
+		// Prefer kubeconfigAgent. If both are set, kubeconfigContents is meant for Clouddriver.
 		kubeconfig = agentKubeconfig
 	}
 	if err := onUnknown(unknown); err != nil {
@@ -194,7 +196,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	return d, labels.Validate(d.Labels)
 }
 
-// IsReference reports whether value is a Spinnaker secret reference.
+// IsSecretReference reports whether value is a Spinnaker secret reference.
 func IsSecretReference(value string) bool {
 	for _, prefix := range []string{"encrypted:", "encryptedFile:", "secret://"} {
 		if strings.HasPrefix(value, prefix) {
@@ -248,7 +250,7 @@ func rejectUnknownKeys(unknown map[string]json.RawMessage) error {
 	return nil
 }
 
-// isSet reports whether value holds anything but JSON zero values.
+// hasNonZeroValue reports whether value holds anything but JSON zero values.
 func hasNonZeroValue(value json.RawMessage) bool {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(value, &members) == nil {
@@ -261,7 +263,7 @@ func hasNonZeroValue(value json.RawMessage) bool {
 	return true
 }
 
-// setAgentKeys validates the keys that are sent to the agent and stores them in d.JSON.
+// setAgentConfig validates the keys that are sent to the agent and stores them in d.JSON.
 func (d *Definition) setAgentConfig(raw map[string]json.RawMessage) error {
 	fields := map[string]json.RawMessage{}
 	for key, value := range raw {
@@ -269,7 +271,8 @@ func (d *Definition) setAgentConfig(raw map[string]json.RawMessage) error {
 			fields[key] = value
 		}
 	}
-	if !hasNonZeroValue(fields["rawResourcesEndpointConfig"]) { // Clouddriver's API returns it for every account.
+	// Clouddriver's API returns this key even if it is not set.
+	if !hasNonZeroValue(fields["rawResourcesEndpointConfig"]) {
 		delete(fields, "rawResourcesEndpointConfig")
 	}
 	for _, pair := range [][2]string{{"namespaces", "omitNamespaces"}, {"kinds", "omitKinds"}} {

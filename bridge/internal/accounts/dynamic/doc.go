@@ -3,8 +3,8 @@
 //
 // Each account is a row in fairlead_dynamic. Its state machine is the table in transitions.go, which Step applies. Next
 // chooses an account's next event from the state of the agents and the registry. Both functions are pure. Service does
-// the I/O: it reads rows and agents, applies events to one row at a time with optimistic locking, and keeps each agent
-// on this bridge supplied with exactly its assigned accounts.
+// the I/O. It reads rows and agents, and applies events to one row at a time with optimistic locking. It also sends
+// each agent on this bridge exactly its assigned accounts.
 //
 // A placement is the set of agents that an account is assigned to: the agents in one zone or, without a zone, the
 // agents with one identity.

@@ -8,8 +8,9 @@ import (
 // A reconcile scans all accounts, which usually do not change for hours. The service therefore goes idle, and then only
 // checks for changes once per second.
 const (
-	// idleDelay is how long nothing must change before the service goes idle. The effects of a change can arrive later
-	// and without a notification: the registry sees a declaration after the service does.
+	// idleDelay is the time without changes after which the service goes idle. The delay is needed because the effects
+	// of a change can arrive later and without a notification. For example, the registry sees a declaration after the
+	// service does.
 	idleDelay = 3 * time.Second
 	// maxIdlePeriod is the maximum time between two full reconciles.
 	maxIdlePeriod = 10 * time.Second
@@ -37,8 +38,8 @@ func (s *Service) isIdle(ctx context.Context, idle *idleState, now time.Time) bo
 	return now.Before(idle.idleUntil)
 }
 
-// enterIdle starts an idle period after a reconcile that left nothing to do, unless something is due within that
-// period.
+// enterIdle starts an idle period after a reconcile that left nothing to do. It does nothing if the last change was
+// less than idleDelay ago, or if any work is due within the period.
 func (s *Service) enterIdle(idle *idleState, now time.Time) {
 	if until := now.Add(maxIdlePeriod); now.Sub(idle.changedAt) >= idleDelay && s.isNothingDueBefore(until) {
 		idle.idleUntil = until

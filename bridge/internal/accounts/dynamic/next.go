@@ -102,8 +102,9 @@ func Next(a Account, obs Observation) (Event, bool) {
 	return Event{Kind: Due}, obs.Due && transitions[a.State][Due].nextState != ""
 }
 
-// movedPlacement returns the new placement of the agent that last served an account, if the account's own placement has
-// no agents. Otherwise it returns "". An agent without a zone is placed by its identity, which changes with its token.
+// lastAgentNewPlacement returns the new placement of the agent that last served an account. It returns "" if that agent
+// is not connected and eligible, or if the account's own placement still has agents. An agent without a zone is placed
+// by its identity, so a new token gives it a new placement.
 func lastAgentNewPlacement(a Account, obs Observation) string {
 	if slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool { return agent.Placement == a.Placement }) {
 		return ""
@@ -126,7 +127,7 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 		})
 }
 
-// releasedPrefix is the start of the reason of a released account.
+// releasedReasonPrefix is the start of Account.Reason for an account that was released to Clouddriver.
 const releasedReasonPrefix = "it was released to Clouddriver's own polling"
 
 // unservedReason returns the reason why no agent serves an account that Clouddriver lists.
@@ -148,8 +149,8 @@ func (obs Observation) accountsInPlacement(placement string) int {
 	return obs.Load()[placement]
 }
 
-// choosePlacement selects a placement that has not failed in this round. It prefers the account's last placement, and
-// then the one with the fewest accounts per agent. Ties are broken by name.
+// choosePlacement selects an eligible placement that is not in a.FailedPlacements. It prefers the account's last
+// placement, and then the placement with the fewest accounts per agent. Ties are broken by name.
 func choosePlacement(a Account, obs Observation) (Event, bool) {
 	var best string
 	minLoad, agents := math.Inf(1), countAgentsByPlacement(obs.Agents)

@@ -36,7 +36,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicA
 	return s.opts.Key.Encrypt(store.PreviousSecretPrefix+row.Name, content)
 }
 
-// assignPrevious sends agents the previous revision of accounts whose last change was rejected.
+// assignPreviousRevisions sends agents the previous revision of accounts whose last change was rejected.
 func (s *Service) assignPreviousRevisions(ctx context.Context, due map[string][]*sessionState) error {
 	names := make([]string, 0, len(due))
 	for name := range due {
@@ -77,7 +77,7 @@ func (s *Service) sendPreviousRevision(name string, previous revisionContent, de
 		}
 		sent.previousRevisionSent = true
 		if earliestRetry := now.Add(ActivationTimeout); sent.resendAt.Before(earliestRetry) {
-			sent.resendAt = earliestRetry // An agent handles one revision at a time.
+			sent.resendAt = earliestRetry // Delay the resend, because an agent handles one revision at a time.
 		}
 		sess.sentAssignments[name] = sent
 		if decrypted {

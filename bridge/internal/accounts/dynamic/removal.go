@@ -10,8 +10,8 @@ import (
 // withdrawTimeout is how long agents have to stop serving an account before it is removed anyway.
 const withdrawTimeout = DrainPeriod + 5*time.Second
 
-// takeClaims returns the accounts whose removal this bridge has claimed, and marks them as in progress. A bridge claims
-// a removal by applying the Due event, which only one bridge can do.
+// takeClaimedRemovals returns the accounts whose removal this bridge has claimed, and marks them as in progress. A
+// bridge claims a removal by applying the Due event, which only one bridge can do.
 func (s *Service) takeClaimedRemovals() []store.DynamicAccount {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +40,7 @@ func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
 			if err := s.applyWithRetry(ctx, row.Name, e); err != nil {
 				s.opts.Log.Warn("failed to remove dynamic account from Clouddriver; will retry", "account", row.Name, "error", err)
 			}
-		} // Otherwise a bridge retries when the timer expires.
+		} // If ctx is done, no event is applied, and a bridge retries when the row's timer expires.
 		s.mu.Lock()
 		delete(s.removalsInProgress, row.Name)
 		s.mu.Unlock()
@@ -66,9 +66,9 @@ func (s *Service) applyWithRetry(ctx context.Context, name string, e Event) erro
 	return nil
 }
 
-// removeFromRegistry deletes an account's cached rows before Clouddriver starts to poll the account, waits up to
-// withdrawTimeout for its agents to stop serving it, and removes it. None of this requires an agent. An account that
-// has since been added to an agent configuration is not removed.
+// removeFromRegistry removes a dynamic account from the registry. It first deletes the cached rows, before Clouddriver
+// starts to poll the account. It then waits up to withdrawTimeout for agents to stop serving the account. No agent has
+// to be connected. An account that has since been added to an agent configuration is not removed.
 func (s *Service) removeFromRegistry(ctx context.Context, name string) error {
 	if registered, exists := s.opts.Registry.Get(name); exists && registered.Declared.GetDynamic() != 0 {
 		if _, err := s.opts.Registry.Clear(ctx, name); err != nil {
@@ -78,7 +78,7 @@ func (s *Service) removeFromRegistry(ctx context.Context, name string) error {
 	timeout := time.NewTimer(withdrawTimeout)
 	defer timeout.Stop()
 	for waiting := true; waiting; {
-		poll := time.After(100 * time.Millisecond) // The registry does not signal closed sessions.
+		poll := time.After(100 * time.Millisecond) // Poll, because the registry does not signal closed sessions.
 		registered, exists := s.opts.Registry.Get(name)
 		if exists && registered.Declared.GetDynamic() == 0 {
 			return nil

@@ -52,7 +52,7 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	if reason, err := s.opts.Registry.GroupConflict(ctx, d.Name); err != nil {
 		return store.DynamicAccount{}, err
 	} else if reason != "" {
-		// Wrap the error without repeating it.
+		// The %.0w verb wraps ErrNameInUse without printing its message.
 		return store.DynamicAccount{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse)
 	}
 	if d.KeepKubeconfig {
@@ -260,7 +260,7 @@ func (s *Service) Agents() []store.Agent {
 	return slices.Clone(s.agents)
 }
 
-// WaitUntilSettled waits until the named accounts are settled or ctx is done.
+// WaitUntilStable waits until none of the named accounts is about to change state automatically, or until ctx is done.
 func (s *Service) WaitUntilStable(ctx context.Context, names []string) {
 	for {
 		s.mu.Lock()
@@ -282,7 +282,7 @@ func (s *Service) WaitUntilStable(ctx context.Context, names []string) {
 	}
 }
 
-// isSettled reports whether no automatic transition of an account is imminent. An active account is settled once its
+// isStable reports whether an account is not about to change state automatically. An active account is stable once its
 // last change is applied or rejected, and it is placed in its zone.
 func isStable(row store.DynamicAccount) bool {
 	switch State(row.State) {

@@ -21,11 +21,11 @@ const (
 	pollInterval = time.Second
 	// reconcileTimeout limits one reconcile.
 	reconcileTimeout = 30 * time.Second
-	// resultOverlapMillis is the maximum time between the timestamp of an assignment result and its commit. Each poll
-	// rereads the results of that period.
+	// resultLookbackMillis is the maximum time between the timestamp of an assignment result and its commit. Each poll
+	// rereads the results of that period, so that it misses no late commit.
 	resultLookbackMillis = 10_000
-	// maxEventsPerReconcile limits the events that one reconcile applies. Assignments are sent at the end of a
-	// reconcile, so placing thousands of accounts would use up the ActivationTimeout of the first ones.
+	// maxEventsPerReconcile limits the events that one reconcile applies. Assignments are sent only at the end of a
+	// reconcile. Without the limit, the first of thousands of accounts could reach ActivationTimeout before being sent.
 	maxEventsPerReconcile = 200
 	// systemActor is the actor in the audit log for automatic transitions.
 	systemActor = "fairlead"
@@ -65,13 +65,13 @@ type Options struct {
 type Service struct {
 	opts   Options
 	wakeup chan struct{}
-	// removals tracks the running removals. Only Run adds to it.
+	// removalGoroutines tracks the running removals. Only Run adds to it.
 	removalGoroutines sync.WaitGroup
 
 	mu   sync.Mutex
 	rows map[string]store.DynamicAccount
-	// writes counts this bridge's writes. lastLocalWrite holds its value at each account's last write, so that an older
-	// query result does not overwrite the account.
+	// writeSeq increases with every write by this bridge. lastWriteSeq holds the writeSeq of each account's last write,
+	// so that an older query result does not overwrite the account.
 	writeSeq     uint64
 	lastWriteSeq map[string]uint64
 	// loaded is true after the rows have been read once.
@@ -85,15 +85,15 @@ type Service struct {
 	sessions    map[string]*sessionState
 	// unservedSince records when each active account lost its last agent.
 	unservedSince map[string]time.Time
-	// results holds the assignment results from all bridges, by account and session. unsavedResults holds those that
-	// are not in the database yet. resultsReadAt is the database time of the last read.
+	// assignmentResults holds the assignment results from all bridges, by account and session. unsavedResults holds the
+	// results that are not in the database yet. resultsReadAt is the database time of the last read.
 	assignmentResults map[string]map[string]store.AssignmentResult
 	unsavedResults    []store.AssignmentResult
 	resultsReadAt     int64
 	// hasNewAgents is set when agents connect, so that accounts that failed for lack of an agent are retried.
 	hasNewAgents bool
-	// claims maps the accounts whose removal this bridge has claimed to their row version. removing holds the removals
-	// in progress.
+	// removalClaims maps the accounts whose removal this bridge has claimed to their row version. removalsInProgress
+	// holds the accounts that this bridge is removing.
 	removalClaims      map[string]uint64
 	removalsInProgress map[string]bool
 }
@@ -142,7 +142,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// reconcileUnlessIdle runs a reconcile, unless it was triggered by the ticker and the service is idle.
+// reconcileUnlessIdle runs a reconcile. It skips the reconcile if the service is idle and only the ticker has fired.
 func (s *Service) reconcileUnlessIdle(runCtx context.Context, idle *idleState, ticked bool) (requeue bool, err error) {
 	ctx, cancel := context.WithTimeout(runCtx, reconcileTimeout)
 	defer cancel()
@@ -267,7 +267,7 @@ func (s *Service) refreshAgents() {
 	}
 }
 
-// hasUnsettled reports whether any account, in updated or in memory, is about to change state automatically.
+// hasUnstableAccounts reports whether any account, in updated or in memory, is about to change state automatically.
 func (s *Service) hasUnstableAccounts(updated []store.DynamicAccount) bool {
 	isUnstable := func(row store.DynamicAccount) bool { return !isStable(row) }
 	if slices.ContainsFunc(updated, isUnstable) {
@@ -300,7 +300,8 @@ func (s *Service) setRow(row store.DynamicAccount) {
 	}
 	s.rows[row.Name] = row
 	if !existed || State(previous.State).IsLeaving() != State(row.State).IsLeaving() {
-		s.opts.Registry.NotifyChanged() // Also for new rows, so that Clouddriver does not claim them.
+		// A new row also counts as a change, so that Clouddriver does not serve that account itself.
+		s.opts.Registry.NotifyChanged()
 	}
 }
 
@@ -343,7 +344,8 @@ func (s *Service) pendingEvents() []pendingEvent {
 		row := s.rows[name]
 		obs := s.observe(row, now)
 		obs.Load = load
-		// Retry a failed account when agents connect, if there is a placement that has not just failed.
+		// When new agents connect, retry a failed account immediately if it is eligible for a placement that has not
+		// failed yet.
 		if a := accountFromRow(row); hasNewAgents && a.State == Failed &&
 			slices.ContainsFunc(eligiblePlacements(a, s.agents), func(p string) bool { return !a.hasFailedAt(p) }) {
 			obs.Due = true
@@ -353,7 +355,7 @@ func (s *Service) pendingEvents() []pendingEvent {
 			continue
 		}
 		if r, err := Step(accountFromRow(row), e); err == nil && !r.Changed {
-			continue // A no-op would use up the event limit in every reconcile.
+			continue // Skip no-op events, which would count toward the limit in every reconcile.
 		}
 		if e.Kind == PlacementChosen {
 			load()[row.Placement]--
@@ -431,8 +433,8 @@ func (s *Service) rejectionReason(row store.DynamicAccount) string {
 }
 
 const (
-	// maxReasonLength is the column size, in characters. maxRejectionLength leaves space for the surrounding text,
-	// because a truncated reason would look changed in every reconcile.
+	// maxReasonLength is the size of the reason column, in characters. maxRejectionLength limits the agents' errors
+	// within a reason, so that the whole reason fits. A truncated reason would look changed in every reconcile.
 	maxReasonLength    = 2048
 	maxRejectionLength = 1500
 )

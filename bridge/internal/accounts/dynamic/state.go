@@ -31,7 +31,7 @@ const (
 	DeleteFailed State = "DELETE_FAILED"
 	// Orphaned means that all of the account's agents have disconnected. The account stays in Clouddriver.
 	Orphaned State = "ORPHANED"
-	// deleted is a pseudo-state that means that the row is deleted.
+	// stateDeleted is a pseudo-state that means that the row is deleted.
 	stateDeleted State = "(gone)"
 )
 
@@ -41,7 +41,7 @@ func States() []State {
 		DeleteFailed}
 }
 
-// IsSettled reports whether no automatic transition from the state is imminent.
+// IsStable reports whether an account in this state is not about to change state automatically.
 func (s State) IsStable() bool {
 	return s == Inactive || s == Active || s == Failed || s == Orphaned || s == DeleteFailed
 }
@@ -94,9 +94,10 @@ type Event struct {
 	Agent string
 	// Reason is a human-readable explanation for NoAgent, Rejected and RemovalFailed.
 	Reason string
-	// Revision is the revision that Served or Rejected refers to. Events for outdated revisions are ignored. For
-	// Replace, it is the minimum new revision, taken from the database clock so that no revision is reused after a
-	// restore.
+	// Revision is the revision that a Served or Rejected event refers to. Events for outdated revisions are ignored.
+	//
+	// For a Replace event, Revision is the minimum new revision. It comes from the database clock, so that no revision
+	// is reused after the database is restored.
 	Revision uint64
 }
 
@@ -114,7 +115,7 @@ type Account struct {
 	PreviousRevision uint64
 	// Attempt increases with every assignment to a placement. Failures counts consecutive failures.
 	Attempt, Failures int
-	// FailedPlacements holds the placements that failed in this round.
+	// FailedPlacements holds the placements that have failed since activation last started or was retried.
 	FailedPlacements []string
 	// Reason explains why the account is not in its desired state. It is "" if there is no problem.
 	Reason string
@@ -130,9 +131,9 @@ const (
 	RemovalTimeout = 30 * time.Second
 	// OrphanTimeout is how long an orphaned account waits for its agents before another placement is tried.
 	OrphanTimeout = time.Minute
-	// DrainPeriod is how long agents keep an account that is being removed, for tasks that Clouddriver started before
-	// it saw the removal. A busy Clouddriver takes many seconds to reload its accounts, and as long again from the
-	// start of a task to its first command.
+	// DrainPeriod is how long agents keep serving an account that is being removed, so that Clouddriver can finish the
+	// tasks that it started before it saw the removal. A busy Clouddriver takes many seconds to reload its accounts. It
+	// can take as long again to send the first command of a task.
 	DrainPeriod = 15 * time.Second
 	// The retry delay starts at minRetryDelay and doubles with each failure, up to maxRetryDelay.
 	minRetryDelay = 5 * time.Second

@@ -11,7 +11,7 @@ type transition struct {
 	nextState State
 	// action updates the account's other fields and returns the time until the next Due event.
 	action func(*Account, Event) time.Duration
-	// rejection is the message for a user request that is not allowed in the state.
+	// rejectionHint is set if the state does not allow a user request. It explains what the user should do instead.
 	rejectionHint string
 }
 
@@ -230,7 +230,7 @@ func timeOutPlacement(a *Account, _ Event) time.Duration {
 	return failPlacement(a, Event{Reason: fmt.Sprintf("%s: no agent accepted the account within %s", a.Placement, ActivationTimeout)})
 }
 
-// retryActivation starts a new round in which all placements are tried.
+// retryActivation clears the failed placements, so that all placements are tried again.
 func retryActivation(a *Account, _ Event) time.Duration {
 	a.FailedPlacements = nil
 	a.Reason = ""
@@ -246,7 +246,7 @@ func recordFailure(a *Account, e Event) time.Duration {
 	return retryDelay(a.Failures)
 }
 
-// keepPrevious records that the new revision was rejected and the previous one remains active.
+// keepPreviousRevision records that the new revision was rejected and the previous one remains active.
 func keepPreviousRevision(a *Account, e Event) time.Duration {
 	a.Reason = "the last change was not applied, and the previous revision is still active: " + e.Reason
 	return noTimer
@@ -276,7 +276,7 @@ func appendReason(reasons, reason string) string {
 	return reasons + "; " + reason
 }
 
-// hasFailedAt reports whether a placement has failed in this round.
+// hasFailedAt reports whether a placement is in a.FailedPlacements.
 func (a Account) hasFailedAt(placement string) bool {
 	return slices.Contains(a.FailedPlacements, placement)
 }

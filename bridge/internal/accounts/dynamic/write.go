@@ -37,8 +37,8 @@ func withAccountState(row store.DynamicAccount, a Account) store.DynamicAccount 
 	return row
 }
 
-// applyEvent applies an event to the given version of a row. It reports whether the row was written, which fails if
-// another bridge wrote it first.
+// applyEvent applies an event to the given version of a row, and reports whether it wrote the row. It returns false if
+// the event changes nothing, or if another bridge wrote the row first.
 func (s *Service) applyEvent(ctx context.Context, row store.DynamicAccount, e Event, actorName string) (bool, error) {
 	r, err := Step(accountFromRow(row), e)
 	if err != nil || !r.Changed {

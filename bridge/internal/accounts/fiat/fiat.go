@@ -69,8 +69,8 @@ func New(opts Options) *Syncer {
 // Run triggers a sync whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.
 func (s *Syncer) Run(ctx context.Context) error {
 	baseline, hasBaseline := "", false
-	// delegated is the snapshot that another bridge was expected to sync. It is checked once more, in case that bridge
-	// died first.
+	// delegated is the permissions snapshot whose sync was left to an older bridge. The next iteration checks the
+	// leader once more, in case that bridge died before the sync.
 	delegated := ""
 	failing, failedLookups := false, 0
 	for {
@@ -97,8 +97,8 @@ func (s *Syncer) Run(ctx context.Context) error {
 			return nil //nolint:nilerr // errors during shutdown are expected
 		}
 		if isHostNotFound(err) {
-			// Installations configure a Fiat URL even if Fiat is not deployed. A Fiat that starts later reads all
-			// accounts.
+			// Installations configure a Fiat URL even if Fiat is not deployed, so give up after a few attempts. If Fiat
+			// is deployed later, it reads all accounts at startup.
 			if failedLookups++; failedLookups < maxDNSLookupAttempts {
 				if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
 					return nil
@@ -135,7 +135,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 }
 
-// maxLookupAttempts is the number of failed DNS lookups after which Fiat is considered not deployed.
+// maxDNSLookupAttempts is the number of failed DNS lookups after which Fiat is considered not deployed.
 const maxDNSLookupAttempts = 3
 
 // isHostNotFound reports whether err is a DNS error for a host that does not exist.
@@ -174,7 +174,7 @@ func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
 	return b.String(), complete
 }
 
-// syncIfLeader triggers a sync if this is the oldest live bridge, which has seen all changes. It reports whether it
+// syncIfLeader triggers a sync if this is the oldest running bridge, which has seen all changes. It reports whether it
 // triggered a sync.
 func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
 	bridges, err := s.opts.Bridges(ctx)

@@ -16,10 +16,10 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// Verdict classifies an account in a plan.
+// StepStatus is the result of planning one account: ready, unchanged or blocked.
 type StepStatus string
 
-// These are the possible verdicts.
+// These are the statuses of a step.
 const (
 	// Ready means that the account can be migrated.
 	Ready StepStatus = "ready"
@@ -31,12 +31,13 @@ const (
 
 // An intent is the action that a wave takes for an account. A rollback undoes exactly that action.
 const (
-	// intentCreate stores and activates the account. intentStore only stores it.
+	// intentCreate stores and activates the account. intentStoreInactive only stores it.
 	intentCreate        = "create"
 	intentStoreInactive = "store"
 	// intentActivate activates an existing, inactive dynamic account.
 	intentActivate = "activate"
-	// intentFinish starts caching for a prepared account. This intent is never stored.
+	// intentStartCaching starts caching for an account that was migrated with Scope.Prepare. This intent is never
+	// stored.
 	intentStartCaching = "finish"
 )
 
@@ -65,7 +66,10 @@ type Scope struct {
 	// Zones renames the Armory Scale Agent's zones. A zone that maps to "" becomes any zone.
 	Zones map[string]string
 	// ArmoryPluginOff asserts that the Armory plugin is disabled, even if its tables were written in the last ten
-	// minutes. Prepare allows the plugin to be running, and defers caching until a later call without Prepare.
+	// minutes.
+	//
+	// Prepare migrates accounts while the Armory plugin may still be running. Such "prepared" accounts are not cached
+	// until a later migration without Prepare.
 	ArmoryPluginOff, Prepare bool
 	// FromClouddriver migrates Clouddriver's own accounts instead of those of the Armory Scale Agent.
 	FromClouddriver bool
@@ -73,11 +77,11 @@ type Scope struct {
 	MaxAccounts int
 }
 
-// ClouddriverMarker is stored as the first pattern of a wave that migrates Clouddriver's own accounts.
+// ClouddriverWaveMarker is stored as the first pattern of a wave that migrates Clouddriver's own accounts.
 const ClouddriverWaveMarker = "of Clouddriver"
 
-// waveKey returns the patterns that identify the scope's wave. The marker keeps the same patterns distinct for
-// Clouddriver and the Armory Scale Agent.
+// waveKey returns the patterns that identify the scope's wave. ClouddriverWaveMarker distinguishes a wave of
+// Clouddriver's accounts from a wave of Armory accounts with the same patterns.
 func (s Scope) waveKey() []string {
 	if s.FromClouddriver {
 		return append([]string{ClouddriverWaveMarker}, s.Patterns...)
@@ -91,7 +95,7 @@ type ExistingAccount struct {
 	Kubeconfig []byte
 }
 
-// Facts holds all inputs of a plan.
+// PlanInput holds all inputs of a plan.
 type PlanInput struct {
 	Scope          Scope
 	ArmoryAccounts []store.ArmoryAccount
@@ -156,8 +160,8 @@ func Plan(f PlanInput) []Step {
 	for name := range entries {
 		names[name] = true
 	}
-	// Prepared accounts must be finished even if their source is gone. A repeated prepare also reports the accounts
-	// that the Armory Scale Agent no longer has.
+	// Include the prepared accounts, because their caching must start even if their source is gone. With Scope.Prepare,
+	// also include the migrated accounts, so that the plan shows any that the Armory Scale Agent no longer has.
 	for name, record := range f.WaveRecords {
 		e, exists := f.Dynamic[name]
 		if exists && !f.Scope.FromClouddriver && (record.Prepared || f.Scope.Prepare &&
@@ -229,7 +233,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
 	_, exists := f.Dynamic[s.Name]
-	// The account may have been deleted since.
+	// A wave record is not enough, because the account may have been deleted after its migration.
 	if record, ok := f.WaveRecords[s.Name]; ok && record.Revision != 0 && exists {
 		return f.planMigratedAccount(s, record, f.describeDrift(record, armoryAccount, inTable, e))
 	}
@@ -262,7 +266,7 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 	return f.planDynamicAccount(s, armoryAccount, e)
 }
 
-// planAssignment plans the creation of a dynamic account, or blocks the step if that is not possible.
+// planDynamicAccount plans the creation of a dynamic account, or blocks the step if that is not possible.
 func (f PlanInput) planDynamicAccount(s Step, armoryAccount store.ArmoryAccount, e Entry) Step {
 	var notes []string
 	var err error
@@ -320,8 +324,8 @@ func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bo
 	return err == nil
 }
 
-// blockInvalidDefinition blocks an account whose definition cannot be parsed. If another kubeconfig is enough, it does
-// not suggest adding the account manually, which would lose its permissions.
+// blockInvalidDefinition blocks an account whose definition cannot be parsed. If kubeconfigHelps is true, the suggested
+// fix is to supply a kubeconfig, because adding the account manually would lose its permissions.
 func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
 		alternative := "migrate the agent together with its configuration"
@@ -341,7 +345,8 @@ func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps boo
 	return s.block(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", needed, s.Name))
 }
 
-// parseEntry parses the definition of an entry. It tolerates unknown keys from Clouddriver, whose releases differ.
+// parseEntry parses the definition of an entry. It tolerates unknown keys in Clouddriver's definitions, because the
+// keys vary between Clouddriver releases.
 func (f PlanInput) parseEntry(e Entry) (dynamic.Definition, error) {
 	if f.Scope.FromClouddriver {
 		return dynamic.ParseStored([]byte(e.Definition), f.Servers)
@@ -359,8 +364,8 @@ func (f PlanInput) blockIfArmoryActive(s Step) Step {
 		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
-// planMigrated plans an account that a wave already migrated. After the switch of plugins, Fairlead's definition takes
-// precedence, and drift is only reported.
+// planMigratedAccount plans an account that a wave already migrated. With Scope.Prepare, drift blocks the step.
+// Otherwise Fairlead's definition takes precedence, and drift is only reported.
 func (f PlanInput) planMigratedAccount(s Step, record store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.Prepare {
 		return s.block(fmt.Sprintf("migrated in wave %d, but %s", record.Wave, drift),
@@ -381,7 +386,7 @@ func (f PlanInput) planMigratedAccount(s Step, record store.WaveAccount, drift s
 	return s
 }
 
-// planExisting adjusts the step if a dynamic account with the same name already exists.
+// planExistingAccount adjusts the step if a dynamic account with the same name already exists.
 func (f PlanInput) planExistingAccount(s Step) Step {
 	existing, ok := f.Dynamic[s.Name]
 	if !ok {

@@ -44,9 +44,10 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 	return results, ctx.Err()
 }
 
-// RollbackBatchSize is how many adopted accounts are returned to Clouddriver at a time. Clouddriver builds their
-// credentials sequentially, and until then sends their deployments to the agents, which keep an account for
-// dynamic.DrainPeriod. The batch size allows one second per account.
+// RollbackBatchSize is how many adopted accounts are returned to Clouddriver at a time. Clouddriver builds the
+// credentials of these accounts one by one. Until it has built an account's credentials, it sends that account's
+// deployments to the agents. Agents keep serving the account only for dynamic.DrainPeriod, so the batch size allows one
+// second per account.
 const RollbackBatchSize = int(dynamic.DrainPeriod / time.Second)
 
 // rollbackBatches splits list into batches that are rolled back one after another. Each batch holds indexes into list.
@@ -110,7 +111,8 @@ func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.Wav
 	return nil
 }
 
-// loadRows reads the dynamic accounts for list from the database, because another bridge may have just changed them.
+// loadDynamicAccounts reads the dynamic accounts for list from the database, because another bridge may have just
+// changed them.
 func (s *Service) loadDynamicAccounts(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount,
 	error) {
 	names := make([]string, 0, len(list))
@@ -184,8 +186,8 @@ type WaveStatus struct {
 	Accounts []AccountStatus
 }
 
-// AccountStatus is an account in a wave. State, Reason and Placement come from the dynamic account, and are empty if
-// there is none.
+// AccountStatus is an account in a wave. State, Reason and Placement come from the dynamic account. They are empty if
+// the dynamic account does not exist or the migration was rolled back.
 type AccountStatus struct {
 	store.WaveAccount
 

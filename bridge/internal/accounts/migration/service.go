@@ -43,8 +43,8 @@ type Options struct {
 	Servers []string
 	// ApplicationsTable is Clouddriver's application table, which is used to find the accounts that Clouddriver polls.
 	ApplicationsTable string
-	// OriginOf returns the origin to sync an account from, if Clouddriver also stores the account and a scan covers it.
-	// It returns "" otherwise.
+	// OriginOf returns the origin (see scan.ListedAccount) of an account that Clouddriver also stores and that a scan
+	// selects. It returns "" for any other account.
 	OriginOf func(ctx context.Context, account string) (origin string, err error)
 	// Groups returns the names of all groups. It may be nil.
 	Groups func() []string
@@ -89,7 +89,7 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 	return Plan(f), nil
 }
 
-// loadFacts reads the inputs of a plan.
+// loadPlanInput reads the inputs of a plan.
 func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, err error) {
 	f = PlanInput{
 		Scope:          scope,
@@ -147,7 +147,7 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 	return f, err
 }
 
-// loadExisting returns the dynamic accounts that match patterns, with their decrypted kubeconfigs.
+// loadExistingAccounts returns the dynamic accounts that match patterns, with their decrypted kubeconfigs.
 func (s *Service) loadExistingAccounts(ctx context.Context, rows []store.DynamicAccount,
 	patterns []string) (map[string]ExistingAccount, error) {
 	found := map[string]ExistingAccount{}
@@ -162,7 +162,8 @@ func (s *Service) loadExistingAccounts(ctx context.Context, rows []store.Dynamic
 	}
 	for name, content := range encrypted {
 		e := found[name]
-		// A kubeconfig that cannot be decrypted matches no other, so the plan leaves the decision to the user.
+		// A kubeconfig that cannot be decrypted stays empty. It then differs from the one to migrate, so the plan
+		// leaves the decision to the user.
 		if e.Kubeconfig, err = s.opts.Key.Decrypt(store.KubeconfigSecretPrefix+name, content); err != nil {
 			s.opts.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
@@ -243,7 +244,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 			Reason: fmt.Sprintf("the account is already part of wave %d, which was started by another command", record.Wave),
 		}, nil
 	}
-	if record.Revision != 0 && !exists { // Migrated and then deleted, so start over.
+	if record.Revision != 0 && !exists { // The account was migrated and then deleted, so start over.
 		record.Intent, record.Prepared, record.Revision = step.intent, record.Prepared || prepare, 0
 		if err := s.opts.Store.PutWaveAccount(ctx, record); err != nil {
 			return Result{}, err
@@ -303,7 +304,7 @@ func (s *Service) applyIntent(ctx context.Context, user User, intent string, ste
 	return row, err
 }
 
-// finishPrepared starts caching for a prepared account.
+// startCaching starts caching for a prepared account.
 func (s *Service) startCaching(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
 	record, ok, err := s.findWaveRecord(ctx, name)

@@ -1,9 +1,9 @@
 // Package rejected tracks the accounts that agents declared and a bridge rejected. These accounts are not in the
 // registry, so they would otherwise be invisible.
 //
-// Each bridge stores the rejections of its own sessions, and reads those of all bridges. A rejection keeps its start
-// time for a while after its session ends, because the agent reconnects, possibly to another bridge, and is rejected
-// again.
+// Each bridge stores the rejections of its own sessions, and reads the rejections of all bridges. The start time of a
+// rejection is kept for a while after its session ends. It therefore does not reset when the agent reconnects, possibly
+// to another bridge, and is rejected again.
 package rejected
 
 import (
@@ -24,8 +24,8 @@ import (
 const (
 	// pollInterval is how often the database is polled.
 	pollInterval = 5 * time.Second
-	// maxAccountsPerSession limits the rejections that are recorded for one agent. With the wrong token, all of its
-	// accounts can be rejected.
+	// maxAccountsPerSession limits the rejections that are recorded for one agent. An agent with the wrong token can
+	// have all of its accounts rejected.
 	maxAccountsPerSession = 100
 	// rejectionRetention is how long the start time of a rejection is kept after the rejection was last seen.
 	rejectionRetention = 10 * time.Minute
@@ -58,7 +58,8 @@ type Tracker struct {
 	wakeup     chan struct{}
 
 	mu sync.Mutex
-	// bySession holds this bridge's rejections. all holds the rejections of all bridges as of the last poll.
+	// rejectionsBySession holds this bridge's rejections. allRejections holds the rejections of all bridges as of the
+	// last poll.
 	rejectionsBySession map[string][]store.Rejection
 	allRejections       []store.Rejection
 	// history holds the start times of current and recent rejections.
@@ -129,7 +130,7 @@ func (a *Tracker) triggerReconcile() {
 	wake.Notify(a.wakeup)
 }
 
-// recordStart records a rejection in the history and returns its earliest start time. The caller must hold a.mu.
+// recordStartTime records a rejection in the history and returns its earliest start time. The caller must hold a.mu.
 func (a *Tracker) recordStartTime(r store.Rejection, since int64, now time.Time) int64 {
 	k := rejectionKey{r.Identity, r.Account}
 	if m, ok := a.history[k]; ok {

@@ -19,12 +19,13 @@ type Capture struct {
 	Names []string
 	// Referring lists stored accounts with external credentials, which the plugin must resolve and report.
 	Referring []string
-	// Survey increases to request an immediate report. The report echoes the number.
+	// Survey is a sequence number that increases to request an immediate report of all accounts. The plugin returns the
+	// number in Report.Survey.
 	Survey uint64
 }
 
-// Capture returns the current Capture. It returns false until the dynamic accounts are loaded, in which case the
-// previous Capture still applies.
+// Capture returns the accounts that the plugin must intercept and report. It returns false until the dynamic accounts
+// are loaded. The plugin then keeps using the previous Capture.
 func (s *Scanner) Capture() (c Capture, ok bool) {
 	rows, complete := s.opts.Dynamic.List()
 	if !complete {
@@ -49,8 +50,9 @@ func (s *Scanner) Capture() (c Capture, ok bool) {
 	return c, true
 }
 
-// OriginOf returns the origin for an account that is about to be added outside a scan, so that later changes in
-// Clouddriver's storage are synced. It returns "" if the account is not stored there or no pattern matches it.
+// OriginOf returns the origin (see ListedAccount) for an account that is about to be added outside a scan. Storing the
+// origin makes scans sync later changes from Clouddriver's storage. OriginOf returns "" if Clouddriver does not store
+// the account or no pattern matches it.
 func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err error) {
 	if !s.matches(Stored, name) {
 		return "", nil
@@ -62,8 +64,8 @@ func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err
 	return s.originWithCredentials(name, storedOrigin(stored.ModifiedAt)), nil
 }
 
-// isCaptured reports whether an account was imported when it was first stored, so that Clouddriver never served it. An
-// inactive or leaving account has been returned to Clouddriver.
+// isIntercepted reports whether an account was imported when it was first stored, so that Clouddriver never served it.
+// It returns false if the account is inactive or being removed, because Clouddriver then serves it.
 func isIntercepted(row store.DynamicAccount) bool {
 	return row.Source == sourceIntercepted && Stored.IsSourceOf(row.Origin) &&
 		dynamic.State(row.State) != dynamic.Inactive && !dynamic.State(row.State).IsLeaving()

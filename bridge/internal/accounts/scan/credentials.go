@@ -27,11 +27,11 @@ type Credentials struct {
 	Problem string
 }
 
-// errNotReported means that the plugin has not yet reported the credentials that a definition refers to.
+// errCredentialsNotReported means that the plugin has not yet sent the credentials that a definition refers to.
 var errCredentialsNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
 
-// credentialsRefKey returns the key by which a definition refers to external credentials. It returns "" if the
-// credentials are inline or missing.
+// externalCredentialsKey returns the JSON key by which a definition refers to external credentials. It returns "" if
+// the credentials are inline or missing.
 func externalCredentialsKey(definition []byte) string {
 	var d struct {
 		KubeconfigFile, KubeconfigContents string
@@ -80,7 +80,8 @@ func (c Credentials) missingFiles() (paths []string) {
 var errRedacted = errors.New("the kubeconfig cannot be read by Clouddriver (details are hidden because they may contain a secret). " +
 	"If you use an encrypted: or secret:// reference, set it in kubeconfigContents")
 
-// maxProblemLength is longer than an error message with a path, and shorter than a base64-encoded kubeconfig.
+// maxProblemLength is the length above which an error message is assumed to quote a secret. It is longer than a message
+// with a path, and shorter than a base64-encoded kubeconfig.
 const maxProblemLength = 400
 
 // mayQuoteSecret reports whether c.Problem may contain a secret. If a reference in kubeconfigFile resolves to text
@@ -118,7 +119,7 @@ func (c Credentials) inlineInto(definition []byte) ([]byte, error) {
 	}
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(definition, &raw); err != nil {
-		return nil, errors.New("the account definition is not a JSON object") // the error may quote a credential
+		return nil, errors.New("the account definition is not a JSON object") // The JSON error may quote a credential.
 	}
 	for _, key := range []string{"serviceAccount", "kubeconfigFile", "context"} {
 		delete(raw, key)
@@ -142,9 +143,10 @@ func (c Credentials) digest() string {
 // digestSeparator precedes the credentials digest in an origin.
 const digestSeparator = "+"
 
-// isOriginUnchanged reports whether an account is unchanged, given its origin at import and its current origin.
-// Credentials are compared only if the plugin has reported them, which it may not have done after a restart, or to
-// bridges in other pods.
+// isOriginUnchanged reports whether an account is unchanged. imported is the origin that was stored at its import, and
+// current is its origin in the latest listing. The credentials digests are compared only if current has one. It has
+// none if the plugin has not sent the credentials to this bridge, such as after a restart, or if the bridge runs in
+// another pod.
 func isOriginUnchanged(imported, current string) bool {
 	definition, _, hasDigest := strings.Cut(imported, digestSeparator)
 	return imported == current || hasDigest && !strings.Contains(current, digestSeparator) &&

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 )
 
-// These are sources of dynamic accounts: sourceScan if a scan found the account, and sourceCredentials if it was
-// imported when a user first stored it in Clouddriver.
+// These are values of the Source field of a dynamic account. sourceScan means that a scan found the account.
+// sourceIntercepted means that the account was imported when a user first stored it in Clouddriver.
 const (
 	sourceScan        = "scan"
 	sourceIntercepted = "credentials"
@@ -84,7 +84,7 @@ func (s *Scanner) readAccount(ctx context.Context, source Source, name string) (
 	return s.resolveAccount(source, name, storedOrigin(stored.ModifiedAt), stored.Body), nil
 }
 
-// deleteMissing deletes the missing accounts for which ShouldDelete returns true.
+// deleteMissingAccounts deletes the missing accounts for which ShouldDelete returns true.
 func (s *Scanner) deleteMissingAccounts(ctx context.Context, source Source, missing []string, listed int) (deleted int,
 	err error) {
 	now := time.Now()

@@ -37,7 +37,7 @@ func (r Rules) matches(source Source, name string) bool {
 	return (glob.MatchAny(patterns, name) || r.Adopted[name] == source) && !r.isExcluded(name)
 }
 
-// isDeletedWithOrigin reports whether an imported account must be deleted when its original in source is deleted.
+// shouldDeleteWithOriginal reports whether an imported account must be deleted when its original in source is deleted.
 func (r Rules) shouldDeleteWithOriginal(source Source, row store.DynamicAccount) bool {
 	if row.Source == SourceCopy {
 		r.Adopted = nil
@@ -65,7 +65,8 @@ func (r Rules) shouldScan(source Source) bool {
 		len(r.adoptedFrom(source)) > 0
 }
 
-// ListedAccount is an entry in the listing of a source. Origin identifies the source, and changes with the definition.
+// ListedAccount is an entry in the listing of a source. Origin is a version string that consists of the source's name
+// and the modification time or hash of the definition. It changes whenever the definition changes.
 type ListedAccount struct{ Name, Origin string }
 
 // IsSourceOf reports whether origin refers to this source.
@@ -84,8 +85,8 @@ type SyncPlan struct {
 }
 
 // Plan compares a complete listing with the existing dynamic accounts. rejected maps each account that could not be
-// imported to its origin at that time, or to "" if the failure was not caused by its definition. At most batch new
-// accounts are imported at a time. Changes and retries do not count toward that limit.
+// imported to the origin of the rejected definition. The value is "" if the definition did not cause the failure. At
+// most batch new accounts are imported at a time. Changes and retries do not count toward that limit.
 func Plan(source Source, rules Rules, listing []ListedAccount, existing map[string]store.DynamicAccount,
 	rejected map[string]string, batch int) SyncPlan {
 	var plan SyncPlan

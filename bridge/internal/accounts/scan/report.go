@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// reportTTL is how long a report from the plugin is valid. The plugin reports every minute.
+	// pluginReportTTL is how long the list of accounts from the plugin is valid. The plugin sends the list every
+	// minute.
 	pluginReportTTL = 3 * time.Minute
-	// surveyPeriod is how long the plugin keeps reporting all accounts after a survey, because a user typically reviews
-	// the accounts and then acts on them.
+	// fullReportPeriod is how long the plugin keeps reporting all accounts after a full report was requested, because a
+	// user typically reviews the accounts and then acts on them.
 	fullReportPeriod = 5 * time.Minute
-	// surveyTimeout is how long the plugin has to respond to a survey. It may have to read files and query config
-	// servers and vaults.
+	// fullReportTimeout is how long the plugin has to send a requested full report. It may have to read files and query
+	// config servers and vaults.
 	fullReportTimeout = 30 * time.Second
-	// pluginConnectTimeout is how long a survey waits if no plugin is connected. A disconnected plugin reconnects
-	// within a second.
+	// pluginConnectTimeout is how long a request for a full report waits if no plugin is connected. A disconnected
+	// plugin reconnects within a second.
 	pluginConnectTimeout = 3 * time.Second
 )
 
@@ -30,7 +31,8 @@ var ErrNoPlugin = errors.New("the plugin has not reported Clouddriver's accounts
 	"Run \"fairlead doctor\" to check that the plugin is connected, and upgrade the plugin if it is older than the bridge. " +
 	"With standalone bridges, this feature requires a single bridge replica (docs/dynamic-accounts.md)")
 
-// Report holds the accounts that the Clouddriver plugin reports.
+// PluginReport holds the account definitions and credentials that the Clouddriver plugin sends to the bridge. A full
+// report covers all accounts, regardless of the configured patterns.
 type PluginReport struct {
 	// Definitions holds the accounts from sources other than Clouddriver's database, by name.
 	Definitions map[string][]byte
@@ -41,16 +43,17 @@ type PluginReport struct {
 	Survey uint64
 }
 
-// reportTracker holds the plugin's latest report and the pending requests to the plugin.
+// pluginReportTracker holds the latest PluginReport and the pending requests to the plugin.
 type pluginReportTracker struct {
 	mu           sync.Mutex
 	latestReport *PluginReport
 	receivedAt   time.Time
-	// referring holds the stored accounts whose credentials the plugin must report.
+	// credentialRequests holds the stored accounts whose credentials the plugin must send.
 	credentialRequests map[string]bool
 	// connectedPlugins is the number of connected plugins.
 	connectedPlugins int
-	// survey counts the requests for an immediate full report. surveyedAt is the time of the last request.
+	// fullReportSeq increases with each request for an immediate full report. fullReportRequestedAt is the time of the
+	// last request.
 	fullReportSeq         uint64
 	fullReportRequestedAt time.Time
 	// captureChanged is closed and replaced when the requests change. reportReceived is closed and replaced when a
@@ -81,7 +84,7 @@ func (r *pluginReportTracker) record(report PluginReport) (missing map[string][]
 		return a.digest() == b.digest()
 	})
 	if len(missing) > 0 {
-		report.Survey = 0 // The next report completes the survey.
+		report.Survey = 0 // Files are missing, so callers of requestFullReport must wait for the next report.
 	}
 	r.latestReport, r.receivedAt = &report, time.Now()
 	close(r.reportReceived)
@@ -89,7 +92,7 @@ func (r *pluginReportTracker) record(report PluginReport) (missing map[string][]
 	return missing, changed
 }
 
-// current returns the latest report, or nil if there is none or it has expired.
+// currentReport returns the latest report, or nil if there is none or it has expired.
 func (r *pluginReportTracker) currentReport() *PluginReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,7 +132,7 @@ func (r *pluginReportTracker) notifyCaptureChanged() {
 	r.captureChanged = make(chan struct{})
 }
 
-// requestReport requests a full report and waits for one that was built after the call.
+// requestFullReport requests a full report, and waits for a report that the plugin built after the request.
 func (r *pluginReportTracker) requestFullReport(ctx context.Context) (*PluginReport, error) {
 	r.mu.Lock()
 	timeout := fullReportTimeout
@@ -158,8 +161,8 @@ func (r *pluginReportTracker) requestFullReport(ctx context.Context) (*PluginRep
 	}
 }
 
-// ensureRecentReport requests a full report from a connected plugin, unless there is a recent one. One API call can
-// name a thousand accounts.
+// ensureRecentFullReport requests a full report from a connected plugin, unless there is a recent one. This avoids one
+// request per account, because an API call can name a thousand accounts.
 func (r *pluginReportTracker) ensureRecentFullReport(ctx context.Context) error {
 	r.mu.Lock()
 	skip := r.connectedPlugins == 0 || r.latestReport != nil && r.latestReport.Survey == r.fullReportSeq &&
@@ -172,7 +175,7 @@ func (r *pluginReportTracker) ensureRecentFullReport(ctx context.Context) error 
 	return err
 }
 
-// addRequests adds the pending survey and credential requests to c.
+// addRequests adds the pending requests for a full report and for credentials to c.
 func (r *pluginReportTracker) addRequests(c *Capture) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,8 +209,8 @@ func (s *Scanner) CaptureChanged() <-chan struct{} {
 	return s.pluginReports.captureChanged
 }
 
-// Report records the plugin's report of the accounts that Capture requested. It returns the files that the kubeconfigs
-// reference and the report lacks. The plugin must send them immediately in another report.
+// RecordPluginReport stores the accounts that the plugin sent in response to Capture. It returns the files that the
+// kubeconfigs reference and the report lacks. The plugin must send these files immediately in another report.
 func (s *Scanner) RecordPluginReport(report PluginReport) (missing map[string][]string) {
 	missing, changed := s.pluginReports.record(report)
 	if changed && len(missing) == 0 {

@@ -55,8 +55,8 @@ type Scanner struct {
 	pluginReports *pluginReportTracker
 
 	mu sync.Mutex
-	// rejected holds the failed imports, by source and account name. missingSince records when each imported account
-	// was first missing from a listing.
+	// rejectedImports holds the failed imports, by source and account name. missingSince records when each imported
+	// account was first missing from a listing.
 	rejectedImports map[Source]map[string]importRejection
 	missingSince    map[Source]map[string]time.Time
 	// lastScanStart is when this bridge's last complete scan of each source started. The entry is deleted when another
@@ -65,8 +65,8 @@ type Scanner struct {
 	lastError     map[Source]string
 }
 
-// rejection records why an account could not be imported. origin is the account's origin if its definition was at
-// fault. It is "" for a transient failure, which is retried.
+// importRejection records why an account could not be imported. If the definition caused the failure, origin identifies
+// that version of the definition. For a transient failure, origin is "", and the import is retried.
 type importRejection struct{ origin, reason string }
 
 // New returns a Scanner. Run starts the scans.
@@ -92,7 +92,8 @@ func (s *Scanner) Run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			// The database may be shutting down too. Other bridges then wait for the lease to expire.
+			// Release the leases. If that fails because the database is also shutting down, other bridges wait for the
+			// leases to expire.
 			releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 			defer cancel()
 			if err := s.opts.Store.ReleaseScanLeases(releaseCtx, s.opts.Bridge); err != nil {
@@ -127,7 +128,7 @@ func (s *Scanner) scanAndLog(parent context.Context, source Source) {
 	}
 }
 
-// errNoReport means that this bridge has no current report from a plugin to scan.
+// errNoAccountSources means that this bridge has no current list of configured accounts from a plugin.
 var errNoAccountSources = errors.New("this bridge has no account sources to scan")
 
 func (s *Scanner) scan(ctx context.Context, source Source) error {
@@ -170,8 +171,8 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	if err := s.syncListing(ctx, source, listing); err != nil || !hasUnreportedCredentials(listing, rows) {
 		return err
 	}
-	// With standalone bridges, plugins report to only some of them. Give up the lease, so that one of those can scan
-	// next.
+	// This bridge lacks some credentials, because plugins report to only some standalone bridges. Give up the lease, so
+	// that a bridge that has the credentials can scan next.
 	_, err = s.opts.Store.AcquireScanLease(ctx, string(source), s.opts.Bridge, 0)
 	return err
 }
@@ -262,8 +263,8 @@ func (s *Scanner) syncListing(ctx context.Context, source Source, listing []List
 	return s.storeSummary(ctx, source, result)
 }
 
-// excludeArmoryAccounts removes the matching accounts that the Armory Scale Agent also has and that are not imported
-// yet. Those are migrated by a wave, which can be rolled back.
+// excludeArmoryAccounts filters a listing. It drops each account that matches the rules, is not imported yet, and also
+// exists in the Armory Scale Agent. A migration wave handles these accounts instead, because a wave can be rolled back.
 func (s *Scanner) excludeArmoryAccounts(ctx context.Context, source Source, listing []ListedAccount,
 	existing map[string]store.DynamicAccount) (remaining []ListedAccount, waiting int, err error) {
 	names, err := s.opts.Store.ArmoryAccountNames(ctx)

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// ErrNotReplaced means that an account's stored kubeconfig cannot be replaced in its current state. The wrapping error
-// gives the reason.
+// ErrKubeconfigNotReplaced means that an account's stored kubeconfig cannot be replaced in its current state. The
+// wrapping error gives the reason.
 var ErrKubeconfigNotReplaced = errors.New("nothing was replaced")
 
 // ReplaceWithReference replaces the kubeconfig in Clouddriver's storage by a reference to the encrypted kubeconfig of

@@ -15,9 +15,9 @@ import (
 // match a pattern.
 const SourceAdoption = "adoption"
 
-// SourceCopy is the source of accounts with external credentials that POST /armory/accounts copied. They are synced,
-// because they would otherwise break when a secret is rotated. As in the Armory Scale Agent, they outlive the original
-// unless they match a pattern.
+// SourceCopy is the source of dynamic accounts that POST /armory/accounts copied from Clouddriver and that have
+// external credentials. Scans sync these accounts, which would otherwise break when a secret is rotated. As in the
+// Armory Scale Agent, deleting the original does not delete the copy, unless its name matches a scan pattern.
 const SourceCopy = "armory-copy"
 
 // Account is an account that is defined in Clouddriver.
@@ -34,7 +34,7 @@ type Account struct {
 	HasExternalCredentials bool
 }
 
-// parse parses the definition. See dynamic.Parse for servers.
+// parse parses the definition. servers lists the API servers that its kubeconfig may use.
 func (a *Account) parse(servers []string) (dynamic.Definition, error) {
 	if a.Problem != nil {
 		return dynamic.Definition{}, a.Problem

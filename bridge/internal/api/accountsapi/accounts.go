@@ -53,8 +53,8 @@ type Accounts struct {
 	Rejections func() []rejected.Account
 	// Kinds returns the synced and the pending kinds of an account that this bridge caches.
 	Kinds func(account string) (live, pending []string)
-	// KindsFromPeers queries the other bridges for the same information, and calls found for each account that one of
-	// them caches.
+	// KindsFromPeers queries the other bridges for the synced and the pending kinds of accounts. It calls found for
+	// each account that another bridge caches.
 	KindsFromPeers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
@@ -106,7 +106,8 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
 }
 
-// fillKindsFromPeers sets the kinds of the named accounts in list that another bridge caches.
+// fillKindsFromPeers sets the synced and the pending kinds of the accounts in list that another bridge caches. It
+// considers only the accounts in names.
 func (l *Accounts) fillKindsFromPeers(ctx context.Context, list []*adminv1.Account, names []string) {
 	names = slices.Sorted(slices.Values(names))
 	missing := map[string]*adminv1.Account{}
@@ -127,7 +128,7 @@ func (l *Accounts) fillKindsFromPeers(ctx context.Context, list []*adminv1.Accou
 }
 
 // withDynamicAccounts adds the dynamic accounts that no agent has declared. It also sets the labels of all dynamic
-// accounts, and their problem if they have no other.
+// accounts. If a dynamic account has no problem yet, the reason in its row becomes its problem.
 func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
@@ -148,8 +149,8 @@ func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Accou
 	return list
 }
 
-// withRejected adds the rejected accounts. If another agent serves such an account, the rejection becomes its problem,
-// unless it already has one.
+// withRejectedAccounts adds the rejected accounts to list. If list already has the account and the account has no
+// problem, the rejection becomes its problem.
 func (l *Accounts) withRejectedAccounts(list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {

@@ -30,7 +30,7 @@ func (l *Accounts) GetAccount(ctx context.Context,
 	response.Findings = accountFindings(response.GetAccount(), l.AgentsAddress,
 		l.rejectionProblems()[[2]string{name, response.GetAccount().GetProblem()}])
 	if f := response.GetAccount().GetFreeze(); f != nil {
-		// Lists omit this finding, because a freeze is intentional and needs no attention.
+		// ListAccounts omits this finding, because a freeze is intentional and needs no attention.
 		response.Findings = append(response.Findings, freezeFinding(f))
 	}
 	if registered, ok := l.Registry.Get(name); ok {
@@ -55,7 +55,8 @@ func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	}
 }
 
-// rejectionProblems returns the set of account name and problem text pairs for all rejected accounts.
+// rejectionProblems returns a set with one key for each rejected account. The key is the account name and the text of
+// the rejection.
 func (l *Accounts) rejectionProblems() map[[2]string]bool {
 	texts := map[[2]string]bool{}
 	for _, r := range l.Rejections() {

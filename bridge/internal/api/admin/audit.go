@@ -32,7 +32,7 @@ func NewAudit(auditStore AuditStore, bridge string, log *slog.Logger) *Audit {
 	return &Audit{store: auditStore, bridgeName: bridge, log: log}
 }
 
-// AuthorizeRequest returns the change that a request makes, or nil for a read, and an error if the caller lacks
+// AuthorizeRequest returns the change that a request makes, or nil for a read. It returns an error if the caller lacks
 // permission. An interceptor calls it for unary procedures. Streaming handlers must call it themselves.
 func (a *Audit) AuthorizeRequest(ctx context.Context, procedure string, message any) (*Change, error) {
 	c := classifyRequest(CallerOf(ctx), procedure, message)
@@ -59,8 +59,8 @@ const (
 	maxAuditEntries   = 1000
 )
 
-// Record writes a change and its outcome to the log and to the audit log. If the audit log cannot be written, the
-// change is not undone, and the entry remains in the log.
+// Record writes a change and its outcome to the process log and to the audit log in the database. If the database write
+// fails, the change is not undone, and only the process log has the entry.
 func (a *Audit) Record(ctx context.Context, c *Change, err error) {
 	if c == nil {
 		return

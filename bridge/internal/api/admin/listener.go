@@ -129,7 +129,7 @@ func (s *Server) requireTLS(next http.Handler) http.Handler {
 		s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
 			"plaintext request from another host")
 		if errorWriter.IsSupported(r) {
-			// The client may be gone.
+			// Ignore the write error, because the client may have disconnected.
 			_ = errorWriter.Write(w, r, connect.NewError(connect.CodePermissionDenied, errTLSRequired))
 			return
 		}

@@ -43,8 +43,8 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 			Requirement: fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
 		}
 	}
-	// The request does not include the group's current definition, so the handler must also check that
-	// (groupapi.Groups.Authorize).
+	// The permission also depends on the group's current definition, which the request lacks. The handler checks that
+	// with groupapi.Groups.Authorize.
 	group := func(action, name string) *Change {
 		return &Change{Action: action, Target: name, Allowed: caller.CanManage(name), Requirement: RequiresGroupManager}
 	}
@@ -84,7 +84,7 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 		}
 		return c
 	case *adminv1.RevokeTokenRequest:
-		// A manager's permission depends on the token, so the RevokeToken handler checks it too.
+		// An account manager may revoke only tokens for its own accounts, which the RevokeToken handler checks.
 		return &Change{Action: "token.revoke", Target: m.GetId(), Allowed: caller.isOperatorOrManager(),
 			Requirement: RequiresTokenManager}
 	case *adminv1.SetOperationsModeRequest:
@@ -234,8 +234,9 @@ func (i authzInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// WrapStreamingHandler implements connect.Interceptor. The request of a stream is not available yet, so Execute, the
-// only streaming procedure, authorizes it itself. Any other stream requires the operator role.
+// WrapStreamingHandler implements connect.Interceptor. An interceptor cannot see the request of a stream. The handler
+// of Execute, the only streaming procedure, therefore authorizes its own request. Any other stream requires the
+// operator role.
 func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		if conn.Spec().Procedure != adminv1connect.AdminServiceExecuteProcedure {

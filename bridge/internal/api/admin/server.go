@@ -28,7 +28,8 @@ import (
 const (
 	maxRequestBytes = limits.RequestBytes // large enough for a manifest on kubectl's standard input
 	shutdownTimeout = 5 * time.Second
-	// maxConnections limits the connections to one port. Each running command uses one, and scripts keep theirs open.
+	// maxConnections limits the connections to one port. Each running CLI command uses one connection, and scripts keep
+	// their connections open.
 	maxConnections = limits.AdminConnections
 )
 

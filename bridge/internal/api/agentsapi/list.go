@@ -18,7 +18,7 @@ import (
 // directoryTimeout is how long a request waits for the database before it returns the last known agents.
 const directoryTimeout = 3 * time.Second
 
-// listAgents returns the agents of all bridges sorted by name, starting with those that this bridge rejected. The
+// listAgents returns the agents of all bridges sorted by name. The agents that this bridge rejected come first. The
 // warning is set if the list may be out of date.
 func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
 	refreshCtx, cancel := context.WithTimeout(ctx, directoryTimeout)

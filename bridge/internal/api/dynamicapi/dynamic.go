@@ -28,7 +28,7 @@ import (
 const (
 	// maxAccountsPerRequest limits the number of accounts in one request.
 	maxAccountsPerRequest = limits.AccountsPerRequest
-	// maxWait limits how long a request waits for its accounts to settle.
+	// maxWaitDuration limits how long a request waits for its accounts to reach a stable state.
 	maxWaitDuration = 2 * time.Minute
 )
 
@@ -57,7 +57,8 @@ type PutOptions struct {
 	CreateOnly, Activate, DryRun bool
 	// Origins maps account names to the Clouddriver definitions that they are synced from.
 	Origins map[string]string
-	// Synchronous is true if the request is complete when it returns, regardless of the account's state.
+	// Synchronous is true if the change is complete when the request returns. The response is then never 202 Accepted,
+	// whatever the account's state.
 	Synchronous bool
 	Wait        time.Duration
 }
@@ -150,8 +151,8 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, opts PutOptions) *adm
 }
 
 // CheckPermission returns nil if the caller may change the account. Otherwise it records the denial in the audit log
-// and returns the result for the account. REST requests need this check. Connect requests are authorized as a whole
-// beforehand.
+// and returns a result with CodeDenied. Only REST requests need this check, because an interceptor authorizes Connect
+// requests as a whole.
 func (d *Dynamic) CheckPermission(ctx context.Context, action, name string) *adminv1.DynamicResult {
 	if name == "" || admin.CallerOf(ctx).CanManage(name) {
 		return nil
@@ -249,8 +250,8 @@ func (d *Dynamic) expandPatterns(names []string) (list []string, unknown []*admi
 	return list, unknown, nil
 }
 
-// AwaitResults waits up to wait for the changed accounts to settle, and updates results with their state. It returns
-// Unavailable if the database failed and no change was applied.
+// AwaitResults waits until the changed accounts reach a stable state or wait has elapsed. It then updates results with
+// their state. It returns Unavailable if the database failed and no change was applied.
 func (d *Dynamic) AwaitResults(ctx context.Context, results []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
 	var names []string
@@ -408,7 +409,8 @@ func (d *Dynamic) PutDynamicAccounts(ctx context.Context,
 
 func milliseconds(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// ChangeDynamicAccounts activates, deactivates, deletes, seals or unseals dynamic accounts.
+// ChangeDynamicAccounts activates, deactivates or deletes dynamic accounts. It also handles the "seal" and "unseal"
+// changes (see StoredKubeconfigs).
 func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ChangeDynamicAccountsRequest]) (*connect.Response[adminv1.ChangeDynamicAccountsResponse],
 	error) {

@@ -33,8 +33,8 @@ const (
 
 var errDryRunUnsupported = errors.New("dry_run: not supported for seal and unseal")
 
-// sealAccounts replaces the stored kubeconfigs of accounts by references if seal is true, and restores them otherwise.
-// Each account is handled independently. names may contain patterns.
+// replaceOrRestoreKubeconfigs replaces the stored kubeconfigs of accounts by references if seal is true, and restores
+// them otherwise. Each account is handled independently. names may contain patterns.
 func (d *Dynamic) replaceOrRestoreKubeconfigs(ctx context.Context, names []string, seal,
 	history bool) ([]*adminv1.DynamicResult, error) {
 	if err := d.ValidateBatch(len(names)); err != nil {

@@ -57,8 +57,8 @@ func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
 	return g.Authorize(ctx, pattern)
 }
 
-// authorizer checks definitions against the caller's permissions. It ignores except, zones and labels, which only
-// narrow a group, and which agents partly control.
+// newGroupAuthorizer returns a function that checks a group definition against the caller's permissions. The function
+// ignores the except, zones and labels fields, because they only narrow a group, and agents partly control them.
 func newGroupAuthorizer(ctx context.Context) group.Authorizer {
 	caller := admin.CallerOf(ctx)
 	return func(spec groupspec.Spec) error {

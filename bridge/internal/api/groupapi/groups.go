@@ -36,7 +36,8 @@ func (g *Groups) ListGroups(ctx context.Context,
 		if row, isDynamic := g.Registry.FindDynamic(s.Name); isDynamic {
 			msg.Definition, msg.Actor, msg.Since = row.Definition, row.Actor, respond.Time(row.Since)
 		}
-		// Groups are listed without their last rollout if the database is unavailable. Only one query waits for it.
+		// If the database is unavailable, list the groups without their last rollout. Skip the remaining queries after
+		// the first such failure, so that the request waits only once.
 		if databaseAvailable {
 			var err error
 			msg.Last, err = g.lastRollout(ctx, s.Name)

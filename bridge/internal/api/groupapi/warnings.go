@@ -20,7 +20,8 @@ import (
 const (
 	// warningTTL is how long a rollout is reported after it has stopped.
 	warningTTL = 24 * time.Hour
-	// maxHalted limits the rollouts that are considered, and maxWarnings those that are described.
+	// maxHaltedRollouts limits the halted rollouts that are read from the database. maxWarnings limits the rollouts
+	// that get their own warning.
 	maxHaltedRollouts, maxWarnings = 1000, 10
 )
 
@@ -112,8 +113,8 @@ func overflowWarning(rest []store.RolloutSummary) Warning {
 	}
 }
 
-// unresolved returns the halted rollouts that no later success has resolved. Of several attempts at the same change,
-// it returns only the first in the list.
+// unresolvedRollouts returns the halted rollouts that no later successful rollout has resolved. If several rollouts
+// attempted the same change, it returns only the first one in halted.
 func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.RolloutSummary) {
 	type resource struct{ group, key string }
 	successes := map[resource][]store.RolloutSummary{}
@@ -134,14 +135,14 @@ func unresolvedRollouts(halted, succeeded []store.RolloutSummary) (list []store.
 }
 
 var (
-	// keepsVersion matches the verbs that leave each member on the version that it has.
+	// versionPreservingVerbs matches the verbs that do not change which version a member runs.
 	versionPreservingVerbs = regexp.MustCompile(`scale|resize|restart|pause|resume`)
 	countSuffix            = regexp.MustCompile(` and \d+ more$`)
 	versionSuffix          = regexp.MustCompile(`-v\d{3,}$`)
 )
 
-// resolves reports whether a success makes a halted rollout of the same resource irrelevant. For a versioned resource,
-// the two rollouts may name different versions.
+// resolves reports whether a successful rollout supersedes a halted rollout of the same resource. For a versioned
+// resource, the two rollouts may name different versions.
 func resolves(success, halted store.RolloutSummary) bool {
 	switch {
 	case success.StartedAt <= halted.StartedAt:
@@ -152,7 +153,8 @@ func resolves(success, halted store.RolloutSummary) bool {
 	return success.Verb == halted.Verb || !versionPreservingVerbs.MatchString(success.Verb)
 }
 
-// targetKey returns the same key for "shop/Deployment web and 2 more" and "shop/deployment web".
+// targetKey returns a normalized key for the first resource in a rollout's target. For example, "shop/Deployment web
+// and 2 more" and "shop/deployment web" have the same key.
 func targetKey(target string) string {
 	var ref plan.Ref
 	ref.Kind, ref.Name, _ = strings.Cut(countSuffix.ReplaceAllString(target, ""), " ")

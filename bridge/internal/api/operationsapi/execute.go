@@ -49,7 +49,8 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 		o.Audit.Record(ctx, c, exitError(exit))
 		return out.finish(stdout, stderr, exit)
 	}
-	// The agent reads the caller from the operation, for impersonation. The history reads it from the context.
+	// Store the caller in both the operation and the context. The agent reads the operation, for impersonation. The
+	// operation history reads the context.
 	user := admin.CallerOf(ctx).Name
 	op.Caller = &linkv1.Caller{User: user}
 	ctx = call.WithCaller(ctx, call.Caller{User: user})

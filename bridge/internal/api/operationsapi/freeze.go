@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// maxFreezeDuration catches a mistyped year.
+	// maxFreezeDuration limits how long a freeze can last, so that an end time with a mistyped year is rejected.
 	maxFreezeDuration = 366 * 24 * time.Hour
 	// A pattern is at most as long as an account name, and a reason must fit on the page of a failed stage.
 	maxPatternLength, maxReasonLength = 90, 500

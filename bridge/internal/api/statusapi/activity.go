@@ -64,7 +64,8 @@ func bucketByMinute(now time.Time, operations []store.MinuteOperationCount,
 		if i := int(start.Sub(first) / time.Minute); !start.Before(first) && i < count {
 			return minutes[i]
 		}
-		return &adminv1.Minute{} // Too old, or the database clock is ahead.
+		// Discard a sample outside the last hour. It is too old, or the database clock is ahead.
+		return &adminv1.Minute{}
 	}
 	for _, o := range operations {
 		m := bucketFor(time.UnixMilli(o.StartTime))

@@ -73,7 +73,7 @@ func (s *Status) GetStatus(ctx context.Context,
 	}), nil
 }
 
-// listBridges returns this bridge, followed by the other live bridges in sorted order.
+// listBridges returns this bridge, followed by the other running bridges in sorted order.
 func (s *Status) listBridges(problems []string) []*adminv1.Bridge {
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.Started),
 		Problems: problems}}

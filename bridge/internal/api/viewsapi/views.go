@@ -110,7 +110,8 @@ func (v *Views) ListApplications(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// accountsFromAgents returns the sorted accounts in caching agent names such as "prod/KubernetesCoreCachingAgent[1/1]".
+// accountsFromCachingAgents returns the sorted account names that are the prefixes of caching agent names, such as
+// "prod" in "prod/KubernetesCoreCachingAgent[1/1]".
 func accountsFromCachingAgents(agents []string) (accounts []string) {
 	for _, agent := range agents {
 		if account, _, ok := strings.Cut(agent, "/"); ok {
