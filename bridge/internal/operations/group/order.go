@@ -103,7 +103,7 @@ func (e *execution) stopOlderRollout(ctx context.Context, row store.Rollout) (ac
 		// age is read after the stop request.
 		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededReason(e.row))
 	}
-	return row.State != stateInterrupted && row.HeartbeatAge < rollout.HeartbeatTimeout, nil
+	return row.State != stateInterrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil
 }
 
 func supersededReason(row store.Rollout) string {

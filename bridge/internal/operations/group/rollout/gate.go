@@ -182,6 +182,6 @@ func (m *Machine) verifyEarlierWaves(now time.Time, wave int) (actions []Action,
 // that owner may be alive and within its lease. The rollout must not end while this is true. Otherwise, a newer rollout
 // would proceed, and the late change would overwrite it.
 func (m *Machine) mustWaitForPreviousOwner(now time.Time) bool {
-	return now.Sub(m.gate.createdAt) < HeartbeatTimeout &&
+	return now.Sub(m.gate.createdAt) < SilenceTimeout &&
 		slices.ContainsFunc(m.runtime, func(w memberRuntime) bool { return w.mayBeInFlight })
 }

@@ -11,7 +11,7 @@ const (
 	LeaseTTL = 10 * time.Second
 	// HeartbeatTimeout is how long a newer rollout waits for an older rollout whose owner has stopped writing to the
 	// journal. It exceeds LeaseTTL, so that changes started within the lease have time to finish.
-	HeartbeatTimeout = 45 * time.Second
+	SilenceTimeout = 45 * time.Second
 	// JournalOutageTimeout is how long a rollout waits for an unavailable database. firstWriteTimeout applies instead
 	// if the rollout has never been written to the journal.
 	JournalOutageTimeout = 5 * time.Minute

@@ -140,7 +140,7 @@ func TestResume_ChecksEarlierWavesBeforeApplying(t *testing.T) {
 func TestResume_StopWaitsForChangesOfPreviousOwner(t *testing.T) {
 	s := resumedScript(t, scriptConfig(), Applying)
 	s.signals.Stop = "aborted"
-	s.expect(HeartbeatTimeout - time.Second)
+	s.expect(SilenceTimeout - time.Second)
 	state := s.expectFinish(2*time.Second, Stopped, "b: outcome unknown")
 	if !state.Members[1].Changed {
 		t.Error("a member with an unknown result is not marked as changed")
@@ -153,7 +153,7 @@ func TestResume_PartialSuccessWaitsForChangesOfPreviousOwner(t *testing.T) {
 	s := resumedScript(t, cfg, Applying)
 	s.expect(time.Second, Apply{Member: "b", Resumed: true})
 	s.m.ApplyEnded("b", untouchedResult(Failure, "disconnected"))
-	s.expect(HeartbeatTimeout - 2*time.Second)
+	s.expect(SilenceTimeout - 2*time.Second)
 	s.expectFinish(2*time.Second, Partial, "")
 }
 
@@ -179,7 +179,7 @@ func TestResume_FailedMemberDelaysReplanButNotNewPlans(t *testing.T) {
 	cfg.MaxFailures, cfg.LastWaveTimeout, cfg.Replan, cfg.PlannedWave = 1, 0, true, 1
 	s := &script{t: t, now: time.Unix(1000, 0)}
 	s.m = Resume(s.now, cfg, state)
-	s.expect(HeartbeatTimeout - time.Second)
+	s.expect(SilenceTimeout - time.Second)
 	s.expect(2*time.Second, Replan{Wave: 2, Members: []string{"b"}})
 
 	cfg.PlannedWave = 2

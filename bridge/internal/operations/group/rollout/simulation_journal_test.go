@@ -144,7 +144,7 @@ func (o *owner) order() (superseded, blockedBy string) {
 			w.reached[yieldedToNewerRollout]++
 			return supersededReason, ""
 		case stored.state.Outcome != Running:
-		case stored.stopReason == "" || w.now-stored.updatedAt < HeartbeatTimeout:
+		case stored.stopReason == "" || w.now-stored.updatedAt < SilenceTimeout:
 			w.reached[blockedByOlderRollout]++
 			w.requestStop(other, supersededReason)
 			blockedBy = other.id
