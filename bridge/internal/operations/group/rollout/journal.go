@@ -9,7 +9,7 @@ const (
 	heartbeatInterval = time.Second
 	// LeaseTTL is how long after a successful journal write the owner may start changes.
 	LeaseTTL = 10 * time.Second
-	// HeartbeatTimeout is how long a newer rollout waits for an older rollout whose owner has stopped writing to the
+	// SilenceTimeout is how long a newer rollout waits for an older rollout whose owner has stopped writing to the
 	// journal. It exceeds LeaseTTL, so that changes started within the lease have time to finish.
 	SilenceTimeout = 45 * time.Second
 	// JournalOutageTimeout is how long a rollout waits for an unavailable database. firstWriteTimeout applies instead
