@@ -43,7 +43,7 @@ func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.A
 }
 
 // newFacts returns Facts in which the Armory account "a" is ready to migrate, modified by the given functions.
-func newFacts(change ...func(*PlanInput)) PlanInput {
+func newPlanInput(change ...func(*PlanInput)) PlanInput {
 	f := PlanInput{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},
 		WaveRecords: map[string]store.WaveAccount{},
@@ -94,207 +94,208 @@ func TestPlan_Verdicts(t *testing.T) {
 		// wantText holds substrings, separated by |, that must occur in the step's Current, Target, Problem or Fix.
 		wantText string
 	}{
-		{"a dynamic account", newFacts(), Ready, intentCreate,
+		{"a dynamic account", newPlanInput(), Ready, intentCreate,
 			"dynamic, agent old-1 and 1 more, zone eu|dynamic, zone eu"},
-		{"a definition in base64", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a definition in base64", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(base64.StdEncoding.EncodeToString(o.Definition))
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a gzipped definition in a base64 string", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a gzipped definition in a base64 string", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			var packed bytes.Buffer
 			w := gzip.NewWriter(&packed)
 			_, _ = w.Write(o.Definition)
 			_ = w.Close()
 			o.Definition = []byte(`"` + base64.StdEncoding.EncodeToString(packed.Bytes()) + `"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"both a file and an inline kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"both a file and an inline kubeconfig", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(""), `,"kubeconfigFile":"/opt/spinnaker/a"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a base64-encoded kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a base64-encoded kubeconfig", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(base64.StdEncoding.EncodeToString([]byte(testKubeconfig(""))), "")
 		})), Ready, intentCreate, ""},
-		{"orphaned in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"orphaned in Armory", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status, o.Agents = "ORPHANED", nil
 		})), Ready, intentCreate, "dynamic, ORPHANED"},
-		{"failed in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"failed in Armory", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "FAILED"
 		})), Ready, intentCreate, "FAILED"},
-		{"a table without states", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a table without states", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status, o.Zone = "", ""
 		})), Ready, intentCreate, "dynamic, any zone"},
-		{"inactive in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"inactive in Armory", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStoreInactive, "stays INACTIVE"},
-		{"deactivating in Armory, without Fairlead agents", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"deactivating in Armory, without Fairlead agents", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DEACTIVATING"
 		}), func(f *PlanInput) { f.Agents = nil }), Ready, intentStoreInactive, ""},
-		{"being deleted in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"being deleted in Armory", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DELETE_FAILED"
 		})), Blocked, "", "deleting the account"},
-		{"an invalid name", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"an invalid name", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Name = "team a"
 		})), Blocked, "", "must start with|under a different name"},
-		{"no definition", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"no definition", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},
-		{"a malformed definition", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a malformed definition", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("s3cret!")
 		})), Blocked, "", "not a JSON object"},
-		{"a definition that is null", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a definition that is null", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("null")
 		})), Blocked, "", "not a JSON object"},
-		{"a file reference", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a file reference", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigFile":"encryptedFile:k8s!s3cret"}`)
 		})), Blocked, "", "kubeconfigFile"},
-		{"a secret reference", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a secret reference", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition("encrypted:vault!e:s3cret", "")
 		})), Blocked, "", "references a secret"},
-		{"a secret reference with a resolved copy", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a secret reference with a resolved copy", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a secret reference with conflicting copies", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a secret reference with conflicting copies", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
 		})), Blocked, "", "no copy|key b of Secret a as DIR/a"},
-		{"a secret reference in kubeconfigAgent", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a secret reference in kubeconfigAgent", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
 		})), Blocked, "", "kubeconfigAgent references a secret"},
-		{"a secret reference with shell syntax", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a secret reference with shell syntax", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition("encrypted:k8s!n:$(s3cret)!k:b", "")
 		})), Blocked, "", "save that kubeconfig"},
-		{"an exec command with a kubeconfig override", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"an exec command with a kubeconfig override", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws"}`), "")
 		}), func(f *PlanInput) {
 			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig("")}
 		}), Ready, intentCreate, ""},
-		{"an invalid kubeconfig override", newFacts(func(f *PlanInput) {
+		{"an invalid kubeconfig override", newPlanInput(func(f *PlanInput) {
 			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig(`"exec":{"command":"aws"}`)}
 		}), Blocked, "", "exec: |--kubeconfigs"},
-		{"an exec command", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"an exec command", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws"}`), "")
 		})), Blocked, "", "exec: "},
-		{"a cloud command with its own access key", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a cloud command with its own access key", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws","args":["eks","get-token","--cluster-name","c"],`+
 				`"env":[{"name":"AWS_ACCESS_KEY_ID","value":"k"},{"name":"AWS_SECRET_ACCESS_KEY","value":"s3cret"}]}`), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a cloud command for that cloud's API server", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a cloud command for that cloud's API server", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(strings.Replace(testKubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
 				`"--cluster-name","c"]}`), "10.0.0.1:6443", "a.gr7.eu-west-1.eks.amazonaws.com", 1), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"an API server that is not allowed", newFacts(func(f *PlanInput) {
+		{"an API server that is not allowed", newPlanInput(func(f *PlanInput) {
 			f.Servers = []string{"https://*.example.com"}
 		}), Blocked, "", "accounts.dynamic.servers"},
-		{"an unknown key", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"an unknown key", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = armoryDefinition(testKubeconfig(""), `,"futureKey":{"a":1}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"no Fairlead agent", newFacts(func(f *PlanInput) {
+		{"no Fairlead agent", newPlanInput(func(f *PlanInput) {
 			f.Agents = nil
 		}), Blocked, "", "no agent is connected|connect an agent"},
-		{"no agent in the zone", newFacts(func(f *PlanInput) {
+		{"no agent in the zone", newPlanInput(func(f *PlanInput) {
 			f.Agents[0].Zone = "us"
 		}), Blocked, "", `zone "eu"|--zone eu=NEW`},
-		{"a renamed zone", newFacts(func(f *PlanInput) {
+		{"a renamed zone", newPlanInput(func(f *PlanInput) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": "us"}
 		}), Ready, intentCreate, "dynamic, zone us"},
-		{"a zone mapped to any zone", newFacts(func(f *PlanInput) {
+		{"a zone mapped to any zone", newPlanInput(func(f *PlanInput) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": ""}
 		}), Ready, intentCreate, "any zone"},
-		{"no authorized agent", newFacts(func(f *PlanInput) {
+		{"no authorized agent", newPlanInput(func(f *PlanInput) {
 			f.Agents[0].Patterns = []string{"b-*"}
 		}), Blocked, "", "fairlead token create --accounts a"},
-		{"a static account", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a static account", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
-		{"a static account whose agent was migrated", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"a static account whose agent was migrated", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
 		}), func(f *PlanInput) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
-		{"dynamic in Armory and static in Fairlead", newFacts(func(f *PlanInput) {
+		{"dynamic in Armory and static in Fairlead", newPlanInput(func(f *PlanInput) {
 			f.StaticAccounts["a"] = "new"
 		}), NoChange, "", "in the configuration of agent new"},
-		{"the plugin runs", newFacts(pluginRunning), Blocked, "", "kubesvc_cache|--prepare"},
-		{"the plugin has just been switched off", newFacts(pluginRunning, func(f *PlanInput) {
+		{"the plugin runs", newPlanInput(pluginRunning), Blocked, "", "kubesvc_cache|--prepare"},
+		{"the plugin has just been switched off", newPlanInput(pluginRunning, func(f *PlanInput) {
 			f.Scope.ArmoryPluginOff = true
 		}), Ready, intentCreate, ""},
-		{"prepared while the plugin runs", newFacts(pluginRunning, func(f *PlanInput) {
+		{"prepared while the plugin runs", newPlanInput(pluginRunning, func(f *PlanInput) {
 			f.Scope.Prepare = true
 		}), Ready, intentCreate, "caching deferred"},
-		{"inactive in Armory while the plugin runs", newFacts(pluginRunning, withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"inactive in Armory while the plugin runs", newPlanInput(pluginRunning, withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStoreInactive, ""},
-		{"a case conflict with a Fairlead account", newFacts(func(f *PlanInput) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
-		{"a case conflict with a Clouddriver account", newFacts(func(f *PlanInput) {
+		{"a case conflict with a Fairlead account", newPlanInput(func(f *PlanInput) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
+		{"a case conflict with a Clouddriver account", newPlanInput(func(f *PlanInput) {
 			f.Scope.Configured = []string{"A"}
 		}), Blocked, "", `account "A"`},
-		{"Clouddriver's configuration has it", newFacts(func(f *PlanInput) {
+		{"Clouddriver's configuration has it", newPlanInput(func(f *PlanInput) {
 			f.Scope.Configured, f.Cached = []string{"a"}, []string{"a"}
 		}), Ready, intentCreate, "in Clouddriver's configuration"},
-		{"Clouddriver polls it", newFacts(func(f *PlanInput) {
+		{"Clouddriver polls it", newPlanInput(func(f *PlanInput) {
 			f.Cached = []string{"a"}
 		}), Ready, intentCreate, "polled by Clouddriver"},
-		{"released", newFacts(func(f *PlanInput) {
+		{"released", newPlanInput(func(f *PlanInput) {
 			f.Released["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
-		{"already exists", newFacts(withExisting("ACTIVE", "api", nil)), NoChange, "",
+		{"already exists", newPlanInput(withExisting("ACTIVE", "api", nil)), NoChange, "",
 			"already a dynamic account (ACTIVE)"},
-		{"exists and is inactive", newFacts(withExisting("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
-		{"inactive in both", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"exists and is inactive", newPlanInput(withExisting("INACTIVE", "api", nil)), Ready, intentActivate,
+			"activated"},
+		{"inactive in both", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		}), withExisting("INACTIVE", "api", nil)), NoChange, "", ""},
-		{"exists with another kubeconfig", newFacts(withExisting("ACTIVE", "api", func(e *ExistingAccount) {
+		{"exists with another kubeconfig", newPlanInput(withExisting("ACTIVE", "api", func(e *ExistingAccount) {
 			e.Kubeconfig = []byte("other")
 		})), Blocked, "", "different definition|fairlead account remove a --yes"},
-		{"exists with other settings", newFacts(withExisting("ACTIVE", "scan", func(e *ExistingAccount) {
+		{"exists with other settings", newPlanInput(withExisting("ACTIVE", "scan", func(e *ExistingAccount) {
 			e.Row.Definition = `{"namespaces":["x"]}`
 		})), Blocked, "", "source: scan, state: ACTIVE"},
-		{"exists and is being deleted", newFacts(withExisting("DELETING", "migration", nil)), Blocked, "",
+		{"exists and is being deleted", newPlanInput(withExisting("DELETING", "migration", nil)), Blocked, "",
 			"wait for that to finish"},
-		{"already migrated", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
+		{"already migrated", newPlanInput(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 		}), NoChange, "", "migrated in wave 3"},
-		{"created by an interrupted wave", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
+		{"created by an interrupted wave", newPlanInput(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
-		{"created by a user after an interrupted wave", newFacts(withExisting("ACTIVE", "api", nil), func(f *PlanInput) {
+		{"created by a user after an interrupted wave", newPlanInput(withExisting("ACTIVE", "api", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), NoChange, "", ""},
-		{"prepared, and the plugin runs", newFacts(pluginRunning, withExisting("ACTIVE", "migration", nil),
+		{"prepared, and the plugin runs", newPlanInput(pluginRunning, withExisting("ACTIVE", "migration", nil),
 			func(f *PlanInput) {
 				f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 			}), Blocked, "", "is still running"},
-		{"prepared, and the plugin is off", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
+		{"prepared, and the plugin is off", newPlanInput(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 		}), Ready, intentStartCaching, "caching will start"},
-		{"prepared again", newFacts(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
+		{"prepared again", newPlanInput(withExisting("ACTIVE", "migration", nil), func(f *PlanInput) {
 			f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), NoChange, "", "prepared"},
-		{"prepared again, with a new kubeconfig in Armory", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated),
+		{"prepared again, with a new kubeconfig in Armory", newPlanInput(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated),
 			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
-		{"prepared again, and changed in Fairlead", newFacts(withExisting("ACTIVE", "migration",
+		{"prepared again, and changed in Fairlead", newPlanInput(withExisting("ACTIVE", "migration",
 			func(e *ExistingAccount) {
 				e.Row.Revision++
 			}), prepareAgain, rotated), NoChange, "", ""},
-		{"changed in Armory after the switch", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated,
-			func(f *PlanInput) {
+		{"changed in Armory after the switch", newPlanInput(withExisting("ACTIVE", "migration", nil), prepareAgain,
+			rotated, func(f *PlanInput) {
 				f.Scope.Prepare = false
 			}), NoChange, "", "migrated in wave 3"},
-		{"prepared again, and deleted in Armory", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain,
+		{"prepared again, and deleted in Armory", newPlanInput(withExisting("ACTIVE", "migration", nil), prepareAgain,
 			func(f *PlanInput) {
 				f.ArmoryAccounts = nil
 			}), Blocked, "", "is not in kubesvc_accounts"},
-		{"only in a file", newFacts(func(f *PlanInput) {
+		{"only in a file", newPlanInput(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
-		{"in a file, with its kubeconfig", newFacts(func(f *PlanInput) {
+		{"in a file, with its kubeconfig", newPlanInput(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
 					Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"static in the table, and in a file with its kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+		{"static in the table, and in a file with its kubeconfig", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		}), func(f *PlanInput) {
 			f.Scope.Entries = []Entry{{File: "armory-agent.yml", Name: "a",
 				Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"in a file whose kubeconfig is missing", newFacts(func(f *PlanInput) {
+		{"in a file whose kubeconfig is missing", newPlanInput(func(f *PlanInput) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
 		}), Blocked, "", "no such file|--inline"},
@@ -337,7 +338,7 @@ func jsonString(s string) string {
 }
 
 func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
-	f := newFacts(func(f *PlanInput) {
+	f := newPlanInput(func(f *PlanInput) {
 		f.ArmoryAccounts = []store.ArmoryAccount{newArmoryAccount("team-b-1"), newArmoryAccount("team-a-2"),
 			newArmoryAccount("team-a-1"), newArmoryAccount("other")}
 		f.Scope.Patterns = []string{"team-a-*", "team-b-1"}
@@ -353,7 +354,7 @@ func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
 }
 
 func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
-	steps := Plan(newFacts(func(f *PlanInput) { f.Groups = []string{"other", "A"} }))
+	steps := Plan(newPlanInput(func(f *PlanInput) { f.Groups = []string{"other", "A"} }))
 	if len(steps) != 1 || steps[0].Verdict != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
 		t.Errorf("got %+v, want the account to be blocked by the group", steps)
 	}
