@@ -24,8 +24,8 @@ type AccountScanner interface {
 	// CaptureChanged returns a channel that is closed when new capture settings must be sent to the plugin.
 	CaptureChanged() <-chan struct{}
 	HandleChange(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
-	// Report processes the account definitions and credentials from the plugin. It returns the paths of the files that
-	// the plugin must still send, by account.
+	// RecordPluginReport processes the account definitions and credentials from the plugin. It returns the paths of the
+	// files that the plugin must still send, by account.
 	RecordPluginReport(report scan.PluginReport) (missing map[string][]string)
 }
 

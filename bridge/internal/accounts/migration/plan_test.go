@@ -42,7 +42,8 @@ func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.A
 	return o
 }
 
-// newFacts returns Facts in which the Armory account "a" is ready to migrate, modified by the given functions.
+// newPlanInput returns a PlanInput in which the Armory account "a" is ready to migrate, modified by the given
+// functions.
 func newPlanInput(change ...func(*PlanInput)) PlanInput {
 	f := PlanInput{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},

@@ -20,7 +20,7 @@ type Capture struct {
 	// Referring lists stored accounts with external credentials, which the plugin must resolve and report.
 	Referring []string
 	// Survey is a sequence number that increases to request an immediate report of all accounts. The plugin returns the
-	// number in Report.Survey.
+	// number in PluginReport.Survey.
 	Survey uint64
 }
 
