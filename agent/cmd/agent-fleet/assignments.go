@@ -31,7 +31,7 @@ func newFakeAssignments(initial []session.Account, log *slog.Logger) *fakeAssign
 	return f
 }
 
-// Assign implements session.Assignments.
+// Assign implements session.AssignmentHandler.
 func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 	a := newIdleAccount(assign.GetAccount())
 	a.Declared.Dynamic = assign.GetRevision()
@@ -41,7 +41,7 @@ func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 	f.syncWorker.Notify()
 }
 
-// Drop implements session.Assignments.
+// Drop implements session.AssignmentHandler.
 func (f *fakeAssignments) Drop(account string) {
 	f.mu.Lock()
 	delete(f.accounts, account)

@@ -40,7 +40,7 @@ func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials
 	return f, fake, access
 }
 
-// reportedProblem returns the problem in the last facts that the sink received.
+// reportedProblem returns the problem in the last cluster info that the sink received.
 func (f *fixture) reportedProblem() (problem string) {
 	f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 	return problem

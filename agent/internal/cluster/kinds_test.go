@@ -82,7 +82,7 @@ func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
 			t.Errorf("services were listed %d times, want once for each policy", n)
 		}
 	})
-	// Namespaces are facts, so onlySpinnakerManaged does not filter them.
+	// Namespaces are part of the cluster info, so onlySpinnakerManaged does not filter them.
 	later := f.namespace + "-later"
 	f.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
 	t.Cleanup(func() {

@@ -44,7 +44,7 @@ func isConfigured(cfg *config.Config, name string) bool {
 		slices.ContainsFunc(cfg.Refused, func(r config.Refused) bool { return strings.EqualFold(r.Name, name) })
 }
 
-// Assign implements session.Assignments. The account is served once its API server has responded.
+// Assign implements session.AssignmentHandler. The account is served once its API server has responded.
 func (f *Fleet) Assign(a *linkv1.Assign) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -172,7 +172,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 	return err
 }
 
-// Drop implements session.Assignments.
+// Drop implements session.AssignmentHandler.
 func (f *Fleet) Drop(account string) {
 	f.mu.Lock()
 	_, served := f.dynamicAccounts[account]

@@ -62,8 +62,8 @@ type StaticBearer struct {
 	Secrets *SecretCache
 }
 
-// Token implements session.Bearer.
+// Token implements session.BearerTokenSource.
 func (b StaticBearer) Token(context.Context) (string, error) { return b.Secrets.Token(b.Source) }
 
-// Invalidate implements session.Bearer.
+// Invalidate implements session.BearerTokenSource.
 func (StaticBearer) Invalidate() {}
