@@ -66,7 +66,7 @@ func (a *API) allAccounts() []accountResponse {
 			Name:              name,
 			Type:              "kubernetes",
 			Source:            "static-agent-config",
-			Status:            staticStatus(a),
+			Status:            staticAccountStatus(a),
 			Config:            config,
 			Agents:            servingAgents(a),
 			LastAssignmentMsg: a.Facts.GetProblem(),
@@ -91,7 +91,7 @@ func servingAgents(a accounts.Account) []servingAgent {
 	return []servingAgent{{AgentID: a.Agent, Caching: true}}
 }
 
-func staticStatus(a accounts.Account) string {
+func staticAccountStatus(a accounts.Account) string {
 	if a.Connected() {
 		return string(dynamic.Active)
 	}
@@ -163,7 +163,7 @@ func (a *API) getAccountStatus(w http.ResponseWriter, r *http.Request) {
 			row.Definition, row.StateChangedAt
 		resp["permissions"] = definitionPermissions(row.Definition)
 	} else {
-		resp["status"], resp["errorMessage"] = staticStatus(registered), registered.Facts.GetProblem()
+		resp["status"], resp["errorMessage"] = staticAccountStatus(registered), registered.Facts.GetProblem()
 	}
 	respond.JSON(w, resp)
 }

@@ -23,7 +23,7 @@ type agentResponse struct {
 	Accounts       []string  `json:"accounts"`
 }
 
-func (a *API) agents() []agentResponse {
+func (a *API) agentResponses() []agentResponse {
 	registered, _, _ := a.Accounts.List()
 	list := []agentResponse{}
 	for _, agent := range a.DynamicAccounts.Agents() {
@@ -49,11 +49,11 @@ func (a *API) agents() []agentResponse {
 }
 
 func (a *API) listAgents(w http.ResponseWriter, _ *http.Request) {
-	respond.JSON(w, a.agents())
+	respond.JSON(w, a.agentResponses())
 }
 
 func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
-	for _, agent := range a.agents() {
+	for _, agent := range a.agentResponses() {
 		if agent.AgentID == r.PathValue("agent") {
 			respond.JSON(w, agent)
 			return
@@ -71,7 +71,7 @@ type bridgeResponse struct {
 	LastUpdated time.Time `json:"lastUpdated"`
 }
 
-func (a *API) bridges(ctx context.Context) ([]bridgeResponse, error) {
+func (a *API) bridgeResponses(ctx context.Context) ([]bridgeResponse, error) {
 	bridges, err := a.Database.Bridges(ctx)
 	list := []bridgeResponse{}
 	for _, b := range bridges {
@@ -86,7 +86,7 @@ func (a *API) bridges(ctx context.Context) ([]bridgeResponse, error) {
 }
 
 func (a *API) listBridges(w http.ResponseWriter, r *http.Request) {
-	list, err := a.bridges(r.Context())
+	list, err := a.bridgeResponses(r.Context())
 	if err != nil {
 		respond.Error(w, respond.Unavailable(err))
 		return
@@ -95,7 +95,7 @@ func (a *API) listBridges(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
-	list, err := a.bridges(r.Context())
+	list, err := a.bridgeResponses(r.Context())
 	if err != nil {
 		respond.Error(w, respond.Unavailable(err))
 		return
@@ -111,7 +111,7 @@ func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
 
 // disconnect handles POST /armory/agent/{agent}/disconnect. It ignores the body, which only instances of the Armory
 // plugin sent to each other.
-func (a *API) disconnect(w http.ResponseWriter, r *http.Request) {
+func (a *API) disconnectAgent(w http.ResponseWriter, r *http.Request) {
 	c := &admin.Change{
 		Action:      "agent.disconnect",
 		Target:      r.PathValue("agent"),

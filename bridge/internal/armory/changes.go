@@ -229,7 +229,7 @@ func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []strin
 }
 
 // postAccounts handles POST /armory/accounts/dynamic, which creates inactive accounts.
-func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
+func (a *API) createAccounts(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := dynamicapi.ReadDefinitions(r)
 	if err != nil {
 		dynamicapi.WriteRequestError(w, err)

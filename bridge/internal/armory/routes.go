@@ -63,7 +63,7 @@ func (a *API) Routes() []admin.Route {
 		admin.WriteRoute("PATCH /armory/accounts", a.patchAccounts),
 		admin.WriteRoute("DELETE /armory/accounts", a.deleteAccounts),
 		admin.WriteRoute("DELETE /armory/accounts/{name}", a.deleteAccount),
-		admin.WriteRoute("POST /armory/accounts/dynamic", a.postAccounts),
+		admin.WriteRoute("POST /armory/accounts/dynamic", a.createAccounts),
 		admin.WriteRoute("PUT /armory/accounts/dynamic", a.putAccount),
 		admin.WriteRoute("PATCH /armory/accounts/dynamic", a.patchAccounts),
 		admin.ReadRoute("GET /agents/kubernetes/accounts/{name}", a.getAccountStatus),
@@ -76,7 +76,7 @@ func (a *API) Routes() []admin.Route {
 			func(w http.ResponseWriter, _ *http.Request) {
 				respond.JSON(w, []map[string]any{a.Database.PoolStats()})
 			}),
-		admin.WriteRoute("POST /armory/agent/{agent}/disconnect", a.disconnect),
+		admin.WriteRoute("POST /armory/agent/{agent}/disconnect", a.disconnectAgent),
 		admin.ReadRoute("GET /armory/agent/operations", a.listOperations),
 		admin.ReadRoute("GET /armory/agent/operations/{id}", a.getOperation),
 		admin.WriteRoute("POST /armory/agent/operations", notImplemented),

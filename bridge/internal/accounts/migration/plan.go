@@ -131,7 +131,7 @@ type Step struct {
 	Problem, Fix string
 	Notes        []string
 	// Secret identifies the Secret with the kubeconfig that a blocked account needs, if it is known.
-	Secret *definitions.Secret
+	Secret *definitions.SecretKeyRef
 
 	intent     string
 	definition dynamic.Definition

@@ -52,7 +52,7 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 			raw["permissions"] = properties["permissions"]
 		}
 	}
-	if hasWhitespace(raw["permissions"]) {
+	if hasRoleWithWhitespace(raw["permissions"]) {
 		notes = append(notes,
 			"a role name in the account's permissions contains whitespace; the Armory Scale Agent ignored such permissions and allowed all users, but Fairlead enforces them")
 	}
@@ -111,7 +111,7 @@ func decodeString(value json.RawMessage) (s string, ok bool) {
 }
 
 // hasWhitespace reports whether a role name in permissions contains whitespace.
-func hasWhitespace(permissions json.RawMessage) bool {
+func hasRoleWithWhitespace(permissions json.RawMessage) bool {
 	var found bool
 	var visit func(any)
 	visit = func(v any) {

@@ -15,7 +15,7 @@ import (
 // anyone who could call the Armory API could otherwise have any secret sent to an agent.
 
 // Secret identifies a key of a Kubernetes Secret. An empty Namespace means Clouddriver's namespace.
-type Secret struct{ Namespace, Name, Key string }
+type SecretKeyRef struct{ Namespace, Name, Key string }
 
 // KubeconfigReferenceError means that a definition references its kubeconfig instead of containing it.
 type KubeconfigReferenceError struct {
@@ -34,7 +34,7 @@ func (e *KubeconfigReferenceError) Error() string {
 var kubernetesNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
 
 // Secret returns the referenced Kubernetes Secret. It returns nil for any other kind of reference.
-func (e *KubeconfigReferenceError) Secret() *Secret {
+func (e *KubeconfigReferenceError) Secret() *SecretKeyRef {
 	_, reference, _ := strings.Cut(e.value, ":")
 	parameters, ok := strings.CutPrefix(reference, "k8s!")
 	if !ok || !dynamic.IsSecretReference(e.value) {
@@ -51,7 +51,7 @@ func (e *KubeconfigReferenceError) Secret() *Secret {
 	if params["n"] == "" || params["k"] == "" {
 		return nil
 	}
-	return &Secret{Namespace: params["ns"], Name: params["n"], Key: params["k"]}
+	return &SecretKeyRef{Namespace: params["ns"], Name: params["n"], Key: params["k"]}
 }
 
 // kubeconfigKeys are the keys that can contain or reference a kubeconfig, in order of precedence.

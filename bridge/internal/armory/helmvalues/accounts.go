@@ -15,16 +15,16 @@ var accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 func (m *converter) convertAccounts() {
 	secrets, comments := m.convertKubeconfigs()
-	value := popPath(m.config, "kubernetes", "accounts")
+	value := popPath(m.agentConfig, "kubernetes", "accounts")
 	items, isList := value.([]any)
 	if value != nil && !isList {
 		comments = append(comments, m.addTODO("accounts", "add the accounts; config.kubernetes.accounts is not a list"))
 	}
-	accountName := stringValue(m.pop("accountName"))
+	accountName := stringValue(m.popValue("accountName"))
 	if len(items) == 0 && !isList && len(secrets) == 0 {
 		items = []any{map[string]any{"name": cmp.Or(accountName, "account1")}} // the Armory chart's default
 	} else if accountName != "" {
-		m.omit("accountName", "the accounts are already named")
+		m.recordOmitted("accountName", "the accounts are already named")
 	}
 	accounts, seen := []any{}, map[string]bool{}
 	for i, item := range items {
@@ -35,7 +35,7 @@ func (m *converter) convertAccounts() {
 		name := stringValue(account["name"])
 		if !accountNamePattern.MatchString(name) || seen[name] {
 			comments = append(comments, m.addTODO("accounts", fmt.Sprintf(
-				"config.kubernetes.accounts[%d] was omitted because its name %q is empty, duplicated, or invalid", i, sanitize(name))))
+				"config.kubernetes.accounts[%d] was omitted because its name %q is empty, duplicated, or invalid", i, sanitizeForComment(name))))
 			continue
 		}
 		seen[name] = true
@@ -57,13 +57,13 @@ func (m *converter) convertAccounts() {
 // convertKubeconfigs returns the Secrets that hold the kubeconfigs, by account name.
 func (m *converter) convertKubeconfigs() (secrets map[string]any, comments []string) {
 	secrets = map[string]any{}
-	source, _ := m.pop("kubeconfigs").(map[string]any)
+	source, _ := m.popValue("kubeconfigs").(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		from, _ := source[name].(map[string]any)
 		secret, file := stringValue(from["secret"]), stringValue(from["file"])
 		if secret == "" || !accountNamePattern.MatchString(name) {
 			comments = append(comments, m.addTODO("kubeconfigs", fmt.Sprintf(
-				"kubeconfigs.%s was omitted because it has no secret or its account name is invalid", sanitize(name))))
+				"kubeconfigs.%s was omitted because it has no secret or its account name is invalid", sanitizeForComment(name))))
 			continue
 		}
 		secrets[name] = map[string]any{"secretName": secret, "key": cmp.Or(file, "config")}
@@ -89,7 +89,7 @@ func (m *converter) convertCredentials(name string, account map[string]any, hasS
 		account["kubeconfigFile"] = file
 	case file != "":
 		comments = append(comments, m.addTODO("accounts", fmt.Sprintf(
-			"%s: store the kubeconfig %s in a Secret and reference the Secret in kubeconfigs.%[1]s", name, sanitize(file))))
+			"%s: store the kubeconfig %s in a Secret and reference the Secret in kubeconfigs.%[1]s", name, sanitizeForComment(file))))
 	case serviceAccount == nil || stringValue(serviceAccount) == "true": // the Armory chart's default
 		account["serviceAccount"] = true
 	}

@@ -14,14 +14,14 @@ import (
 const armoryCloudHost = "agents.cloud.armory.io"
 
 func (m *converter) convertBridge() {
-	address := cmp.Or(stringValue(popPath(m.config, "clouddriver", "grpc")), stringValue(m.pop("grpcUrl")))
+	address := cmp.Or(stringValue(popPath(m.agentConfig, "clouddriver", "grpc")), stringValue(m.popValue("grpcUrl")))
 	comments := []string{"TODO: set caPin to the CA pin shown by `fairlead status`."}
 	cloud := strings.HasPrefix(address, armoryCloudHost+":")
 	if cloud {
 		address = ""
 	}
-	if hub := m.pop("hub"); hub != nil || cloud {
-		m.omit("hub", "Armory Cloud has been shut down")
+	if hub := m.popValue("hub"); hub != nil || cloud {
+		m.recordOmitted("hub", "Armory Cloud has been shut down")
 		if address == "" {
 			comments = append(comments, m.addTODO("bridge.address",
 				"set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud"))
@@ -40,18 +40,18 @@ func (m *converter) convertBridge() {
 			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).")
 	}
 	bridge := map[string]any{"address": address, "caPin": ""}
-	if name := stringValue(popPath(m.config, "clouddriver", "tls", "serverName")); name != "" {
+	if name := stringValue(popPath(m.agentConfig, "clouddriver", "tls", "serverName")); name != "" {
 		bridge["serverName"] = name
 	}
-	if file := stringValue(popPath(m.config, "clouddriver", "tls", "cacertFile")); file != "" {
-		comments = append(comments, "If the bridge certificates are signed by the CA in "+sanitize(file)+
+	if file := stringValue(popPath(m.agentConfig, "clouddriver", "tls", "cacertFile")); file != "" {
+		comments = append(comments, "If the bridge certificates are signed by the CA in "+sanitizeForComment(file)+
 			", you can instead set ca.secretName to a Secret that contains that CA.")
 	}
-	if stringValue(popPath(m.config, "clouddriver", "insecure")) == "true" {
-		m.omit("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
+	if stringValue(popPath(m.agentConfig, "clouddriver", "insecure")) == "true" {
+		m.recordOmitted("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
 	}
-	if stringValue(popPath(m.config, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
-		m.omit("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
+	if stringValue(popPath(m.agentConfig, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
+		m.recordOmitted("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
 	}
 	m.writeSection("bridge", bridge, comments...)
 }
@@ -62,14 +62,14 @@ func isValidPort(port string) bool {
 }
 
 func (m *converter) convertIdentity() {
-	if popPath(m.config, "clouddriver", "auth", "token") != nil {
+	if popPath(m.agentConfig, "clouddriver", "auth", "token") != nil {
 		m.todos = append(m.todos, "config.clouddriver.auth.token: omitted because a ConfigMap must not contain secrets; "+
 			"if a proxy between the agent and the bridges requires this token, use clouddriver.auth.tokenCommand")
-		m.omit("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
+		m.recordOmitted("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
 	}
 	certificate := false
 	for _, key := range []string{"clientCertFile", "clientKeyFile", "clientKeyFilePassword", "clientKeyPassword"} {
-		certificate = popPath(m.config, "clouddriver", "tls", key) != nil || certificate
+		certificate = popPath(m.agentConfig, "clouddriver", "tls", key) != nil || certificate
 	}
 	if certificate {
 		m.writeSection("clientCertificate", map[string]any{"secretName": ""},
@@ -84,7 +84,7 @@ func (m *converter) convertIdentity() {
 // writeZoneComment adds a TODO if no zone is set. The Armory agent derived its default zone from its Deployment, which
 // is not in the values.
 func (m *converter) writeZoneComment() {
-	if stringValue(m.config["zoneId"]) == "" {
+	if stringValue(m.agentConfig["zoneId"]) == "" {
 		m.out.WriteString("\n# TODO: set config.zoneId if the Armory agent has dynamic accounts. " +
 			"Its zone was DEPLOYMENT_NAMESPACE.\n" +
 			"# Run `fairlead migrate armory --plan --prepare` to see the zone.\n")

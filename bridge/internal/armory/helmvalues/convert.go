@@ -16,10 +16,10 @@ import (
 // converter converts values of the agent-k8s-full chart to values of fairlead-agent. It lists every value that it does
 // not convert, so that nothing is dropped silently.
 type converter struct {
-	source map[string]any
+	sourceValues map[string]any
 	// config is the agent configuration in source: agentyml, overridden by config.
-	config map[string]any
-	out    strings.Builder
+	agentConfig map[string]any
+	out         strings.Builder
 	// omitted lists the values that have no equivalent, each with the reason. todos lists the problems that the user
 	// must resolve.
 	omitted, todos []string
@@ -31,14 +31,14 @@ func Convert(file string, content []byte) (converted []byte, todos []string, err
 		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, provide a values file that contains only {}", file)
 	}
 	m := &converter{}
-	if m.source, err = parseMapping(file, content); err != nil {
+	if m.sourceValues, err = parseMapping(file, content); err != nil {
 		return nil, nil, err
 	}
-	if kind := stringValue(m.source["kind"]); kind != "" && m.source["apiVersion"] != nil {
+	if kind := stringValue(m.sourceValues["kind"]); kind != "" && m.sourceValues["apiVersion"] != nil {
 		return nil, nil, fmt.Errorf("%s is a Kubernetes manifest (%s), not a Helm values file; "+
-			"run `helm get values RELEASE -o yaml` to get the values", file, sanitize(kind))
+			"run `helm get values RELEASE -o yaml` to get the values", file, sanitizeForComment(kind))
 	}
-	if m.config, err = m.mergeConfig(file); err != nil {
+	if m.agentConfig, err = m.mergeConfig(file); err != nil {
 		return nil, nil, err
 	}
 	m.out.WriteString("# Values for the fairlead-agent chart, converted from agent-k8s-full.\n")
@@ -54,13 +54,13 @@ func Convert(file string, content []byte) (converted []byte, todos []string, err
 
 func (m *converter) mergeConfig(file string) (map[string]any, error) {
 	config := map[string]any{}
-	if text, ok := m.pop("agentyml").(string); ok {
+	if text, ok := m.popValue("agentyml").(string); ok {
 		var err error
 		if config, err = parseMapping(file+": agentyml", []byte(text)); err != nil {
 			return nil, err
 		}
 	}
-	overrides := m.pop("config")
+	overrides := m.popValue("config")
 	section, ok := overrides.(map[string]any)
 	if overrides != nil && !ok {
 		return nil, fmt.Errorf("%s: config must be a mapping of armory-agent.yml settings", file)
@@ -70,7 +70,7 @@ func (m *converter) mergeConfig(file string) (map[string]any, error) {
 }
 
 // pop removes a value from the source and returns it.
-func (m *converter) pop(path ...string) any { return popPath(m.source, path...) }
+func (m *converter) popValue(path ...string) any { return popPath(m.sourceValues, path...) }
 
 // writeSection writes a top-level key, preceded by comments.
 func (m *converter) writeSection(name string, value any, comments ...string) {
@@ -88,7 +88,7 @@ func (m *converter) writeSection(name string, value any, comments ...string) {
 	m.out.Write(text)
 }
 
-func (m *converter) omit(key, reason string) { m.omitted = append(m.omitted, key+": "+reason) }
+func (m *converter) recordOmitted(key, reason string) { m.omitted = append(m.omitted, key+": "+reason) }
 
 // addTODO records a value that the user must supply or fix, and returns the comment to write next to it.
 func (m *converter) addTODO(key, action string) string {
@@ -111,29 +111,29 @@ var unsupportedSettings = []struct {
 // convertRemaining writes the rest of the agent configuration, and lists the values that were not converted.
 func (m *converter) convertRemaining() {
 	for _, u := range unsupportedSettings {
-		if popPath(m.config, u.path...) != nil {
-			m.omit("config."+strings.Join(u.path, "."), u.why)
+		if popPath(m.agentConfig, u.path...) != nil {
+			m.recordOmitted("config."+strings.Join(u.path, "."), u.why)
 		}
 	}
 	m.writeZoneComment()
-	if pruneEmpty(m.config); len(m.config) > 0 {
-		m.writeSection("config", m.config,
+	if pruneEmpty(m.agentConfig); len(m.agentConfig) > 0 {
+		m.writeSection("config", m.agentConfig,
 			"Copied from armory-agent.yml. Run `fairlead-agent config check` to find settings that behave differently.")
 	}
-	for _, key := range leafPaths("", m.source) {
-		m.omit(key, "no equivalent")
-		m.todos = append(m.todos, sanitize(key)+": no equivalent in the fairlead-agent chart")
+	for _, key := range leafPaths("", m.sourceValues) {
+		m.recordOmitted(key, "no equivalent")
+		m.todos = append(m.todos, sanitizeForComment(key)+": no equivalent in the fairlead-agent chart")
 	}
 	if len(m.omitted) > 0 {
 		m.out.WriteString("\n# Omitted:\n")
 	}
 	for _, line := range m.omitted {
-		m.out.WriteString("#   " + sanitize(line) + "\n")
+		m.out.WriteString("#   " + sanitizeForComment(line) + "\n")
 	}
 }
 
 // sanitize reduces untrusted text to one printable line for use in a comment.
-func sanitize(text string) string {
+func sanitizeForComment(text string) string {
 	printable := strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || unicode.IsPrint(r) {
 			return r

@@ -13,24 +13,26 @@ import (
 func (m *converter) convertImage() {
 	image, comments := map[string]any{}, []string{}
 	const repository = "REGISTRY/fairlead-agent, the image that you pushed with `make push`"
-	if from := stringValue(m.pop("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
+	if from := stringValue(m.popValue("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
 		comments = append(comments,
-			m.addTODO("image.repository", "set this to "+repository+"; the Armory agent used "+sanitize(from)))
+			m.addTODO("image.repository", "set this to "+repository+"; the Armory agent used "+
+				sanitizeForComment(from)))
 	} else {
 		comments = append(comments, "TODO: set image.repository to "+repository)
 	}
-	if tag := stringValue(m.pop("image", "tag")); tag != "" {
-		m.omit("image.tag", tag+" is an Armory agent version")
+	if tag := stringValue(m.popValue("image", "tag")); tag != "" {
+		m.recordOmitted("image.tag", tag+" is an Armory agent version")
 	}
-	switch policy := stringValue(m.pop("image", "imagePullPolicy")); policy {
+	switch policy := stringValue(m.popValue("image", "imagePullPolicy")); policy {
 	case "":
 	case "Always", "IfNotPresent", "Never":
 		image["pullPolicy"] = policy
 	default:
-		m.omit("image.imagePullPolicy", fmt.Sprintf("%q is not a valid pull policy", sanitize(policy)))
+		m.recordOmitted("image.imagePullPolicy", fmt.Sprintf("%q is not a valid pull policy",
+			sanitizeForComment(policy)))
 	}
 	secrets := []any{}
-	for _, value := range []any{m.pop("image", "imagePullSecrets"), m.pop("imagePullSecrets")} {
+	for _, value := range []any{m.popValue("image", "imagePullSecrets"), m.popValue("imagePullSecrets")} {
 		items, isList := value.([]any)
 		if !isList {
 			items = []any{value}
@@ -52,7 +54,7 @@ func (m *converter) convertImage() {
 
 func (m *converter) convertEnv() {
 	proxy, others := map[string]any{}, []any{}
-	env, _ := m.pop("env").([]any)
+	env, _ := m.popValue("env").([]any)
 	names := map[string]string{"HTTP_PROXY": "http", "HTTPS_PROXY": "https", "NO_PROXY": "exclude"}
 	for _, item := range env {
 		variable, _ := item.(map[string]any)
@@ -79,36 +81,37 @@ func (m *converter) convertEnv() {
 
 // convertPod converts the values that have the same name in both charts.
 func (m *converter) convertPod() {
-	if value := m.pop("replicas"); value != nil {
+	if value := m.popValue("replicas"); value != nil {
 		n, err := strconv.Atoi(stringValue(value))
 		if err != nil || n < 0 {
-			m.omit("replicas", fmt.Sprintf("%q is not a valid replica count", sanitize(stringValue(value))))
+			m.recordOmitted("replicas", fmt.Sprintf("%q is not a valid replica count",
+				sanitizeForComment(stringValue(value))))
 		} else {
 			m.writeSection("replicas", n)
 		}
 	}
 	for _, key := range []string{"podLabels", "podAnnotations"} {
-		texts, _ := m.source[key].(map[string]any)
+		texts, _ := m.sourceValues[key].(map[string]any)
 		for _, name := range slices.Sorted(maps.Keys(texts)) {
 			texts[name] = fmt.Sprint(texts[name])
 			if strings.HasPrefix(name, "app.kubernetes.io/") {
 				delete(texts, name)
-				m.omit(key+"."+name, "reserved for the chart")
+				m.recordOmitted(key+"."+name, "reserved for the chart")
 			}
 		}
 	}
 	for _, key := range []string{"podLabels", "podAnnotations", "resources", "nodeSelector", "affinity"} {
-		if keys, ok := m.source[key].(map[string]any); ok {
-			if m.pop(key); len(keys) > 0 {
+		if keys, ok := m.sourceValues[key].(map[string]any); ok {
+			if m.popValue(key); len(keys) > 0 {
 				m.writeSection(key, keys)
 			}
 		}
 	}
-	if list, ok := m.source["tolerations"].([]any); ok {
-		m.pop("tolerations")
+	if list, ok := m.sourceValues["tolerations"].([]any); ok {
+		m.popValue("tolerations")
 		m.writeSection("tolerations", list)
 	}
-	if namespace := stringValue(m.pop("namespace")); namespace != "" {
-		m.omit("namespace", "pass it to Helm as --namespace "+sanitize(namespace))
+	if namespace := stringValue(m.popValue("namespace")); namespace != "" {
+		m.recordOmitted("namespace", "pass it to Helm as --namespace "+sanitizeForComment(namespace))
 	}
 }

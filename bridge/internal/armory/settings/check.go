@@ -48,11 +48,11 @@ func Check(file string, profile []byte) ([]Setting, error) {
 	var found []Setting
 	remainingNodes := maxNodes
 	for _, document := range documents {
-		walk(document, "", 0, &remainingNodes, func(path string, line int, value *yaml.Node) {
+		walkLeaves(document, "", 0, &remainingNodes, func(path string, line int, value *yaml.Node) {
 			lower := strings.ToLower(path)
 			for _, root := range []string{"armory.kubesvc.", "kubesvc."} {
 				if strings.HasPrefix(lower, root) {
-					found = append(found, classify(path[len(root):], line, value))
+					found = append(found, classifySetting(path[len(root):], line, value))
 					return
 				}
 			}
@@ -68,7 +68,7 @@ const (
 )
 
 // walk calls leaf for each leaf value. Lists count as leaves, and keys may contain dots.
-func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(path string, line int,
+func walkLeaves(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(path string, line int,
 	value *yaml.Node)) {
 	if depth > maxDepth {
 		return
@@ -80,7 +80,7 @@ func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(p
 		}
 		full := strings.TrimPrefix(path+"."+k.Name.Value, ".")
 		if k.Value.Kind == yaml.MappingNode && len(k.Value.Content) > 0 {
-			walk(k.Value, full, depth+1, remainingNodes, leaf)
+			walkLeaves(k.Value, full, depth+1, remainingNodes, leaf)
 			continue
 		}
 		leaf(full, k.Name.Line, k.Value)
@@ -88,11 +88,11 @@ func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(p
 }
 
 // classify looks up a setting by its path, or by the longest prefix whose entry includes nested settings.
-func classify(path string, line int, value *yaml.Node) Setting {
+func classifySetting(path string, line int, value *yaml.Node) Setting {
 	s := Setting{Path: path, Line: line, Status: Unknown, Advice: "not an Armory Scale Agent setting"}
 	names := strings.Split(path, ".")
 	for n := len(names); n > 0; n-- {
-		known, ok := lookup(strings.Join(names[:n], "."))
+		known, ok := lookupSetting(strings.Join(names[:n], "."))
 		if !ok || n < len(names) && !known.includesNested {
 			continue
 		}
@@ -119,7 +119,7 @@ func normalizePath(path string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(path))
 }
 
-func lookup(path string) (knownSetting, bool) {
+func lookupSetting(path string) (knownSetting, bool) {
 	for name, e := range knownSettings() {
 		if normalizePath(name) == normalizePath(path) {
 			return e, true

@@ -8,12 +8,14 @@ type knownSetting struct {
 	includesNested bool
 }
 
-func moved(text string) knownSetting    { return knownSetting{status: Moved, advice: text} }
-func obsolete(text string) knownSetting { return knownSetting{status: Obsolete, advice: text} }
+func movedSetting(text string) knownSetting    { return knownSetting{status: Moved, advice: text} }
+func obsoleteSetting(text string) knownSetting { return knownSetting{status: Obsolete, advice: text} }
 func obsoleteSection(text string) knownSetting {
 	return knownSetting{status: Obsolete, advice: text, includesNested: true}
 }
-func unsupported(text string) knownSetting { return knownSetting{status: Unsupported, advice: text} }
+func unsupportedSetting(text string) knownSetting {
+	return knownSetting{status: Unsupported, advice: text}
+}
 
 const (
 	adviceDiscovery      = "bridges discover each other through the database"
@@ -27,51 +29,51 @@ const (
 // knownSettings returns every documented Armory setting, by path.
 func knownSettings() map[string]knownSetting {
 	return map[string]knownSetting{
-		"enabled": obsolete(
+		"enabled": obsoleteSetting(
 			"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled enables the plugin"),
-		"cluster":            obsolete(adviceDiscovery),
+		"cluster":            obsoleteSetting(adviceDiscovery),
 		"cluster-kubernetes": obsoleteSection(adviceDiscovery),
-		"loadBalancer": obsolete(
+		"loadBalancer": obsoleteSetting(
 			"any bridge can route an operation to any agent, and agents are balanced across bridges automatically"),
-		"disableV2Provider": unsupported(
+		"disableV2Provider": unsupportedSetting(
 			"Fairlead deploys through the built-in Kubernetes provider; remove the provider's accounts instead of disabling it"),
-		"localShortCircuit":                    obsolete("a bridge always routes directly to the agents that are connected to it"),
-		"credentials.poller.reloadFrequencyMs": obsolete("Clouddriver is notified of account changes immediately"),
+		"localShortCircuit":                    obsoleteSetting("a bridge always routes directly to the agents that are connected to it"),
+		"credentials.poller.reloadFrequencyMs": obsoleteSetting("Clouddriver is notified of account changes immediately"),
 
-		"cache.accountCleanupFrequencySeconds": obsolete(adviceAccountCleanup),
-		"cache.agentCleanupFrequencySeconds":   obsolete(adviceHeartbeat),
-		"cache.cleanDataWithUnusedAccounts":    obsolete(adviceAccountCleanup),
-		"cache.eventsCleanupFrequencySeconds":  obsolete(adviceEventCleanup),
-		"cache.namespaceExpiryMinutes":         obsolete("namespaces are watched"),
-		"cache.onDemandQuickWaitMs":            obsolete("changes are cached continuously, without on-demand requests"),
-		"cache.operationWaitMs": moved(
+		"cache.accountCleanupFrequencySeconds": obsoleteSetting(adviceAccountCleanup),
+		"cache.agentCleanupFrequencySeconds":   obsoleteSetting(adviceHeartbeat),
+		"cache.cleanDataWithUnusedAccounts":    obsoleteSetting(adviceAccountCleanup),
+		"cache.eventsCleanupFrequencySeconds":  obsoleteSetting(adviceEventCleanup),
+		"cache.namespaceExpiryMinutes":         obsoleteSetting("namespaces are watched"),
+		"cache.onDemandQuickWaitMs":            obsoleteSetting("changes are cached continuously, without on-demand requests"),
+		"cache.operationWaitMs": movedSetting(
 			"operations.absentWait (how long an operation waits for a disconnected agent)"),
-		"cache.cacheDefaults":              obsolete("internal to the Armory plugin"),
-		"cache.cacheKinds":                 moved("cache.policies[].kinds " + advicePolicyScope),
-		"cache.cacheOmitKinds":             moved("cache.policies[].omitKinds " + advicePolicyScope),
-		"cache.cacheAll":                   moved("cache.policies[].all " + advicePolicyScope),
-		"cache.cacheStreamingPoolCoreSize": obsolete(adviceQueueLimits),
-		"cache.cacheStreamingPoolMaxSize":  obsolete(adviceQueueLimits),
+		"cache.cacheDefaults":              obsoleteSetting("internal to the Armory plugin"),
+		"cache.cacheKinds":                 movedSetting("cache.policies[].kinds " + advicePolicyScope),
+		"cache.cacheOmitKinds":             movedSetting("cache.policies[].omitKinds " + advicePolicyScope),
+		"cache.cacheAll":                   movedSetting("cache.policies[].all " + advicePolicyScope),
+		"cache.cacheStreamingPoolCoreSize": obsoleteSetting(adviceQueueLimits),
+		"cache.cacheStreamingPoolMaxSize":  obsoleteSetting(adviceQueueLimits),
 
-		"grpc.server.address":              moved(adviceAgentAddress),
-		"grpc.server.port":                 moved(adviceAgentAddress),
-		"grpc.server.healthServiceEnabled": obsolete("health checks are served at /readyz on admin.address"),
-		"grpc.server.maxInboundMessageSize": obsolete(
+		"grpc.server.address":              movedSetting(adviceAgentAddress),
+		"grpc.server.port":                 movedSetting(adviceAgentAddress),
+		"grpc.server.healthServiceEnabled": obsoleteSetting("health checks are served at /readyz on admin.address"),
+		"grpc.server.maxInboundMessageSize": obsoleteSetting(
 			"cached resources are limited by cache.maximumBodyBytes, and manifests to about 16 MiB per operation; results have no size limit"),
-		"grpc.server.security.enabled": obsolete("TLS is enabled by default; set agents.plaintext to disable it"),
-		"grpc.server.security.certificateChain": moved(
+		"grpc.server.security.enabled": obsoleteSetting("TLS is enabled by default; set agents.plaintext to disable it"),
+		"grpc.server.security.certificateChain": movedSetting(
 			"agents.tls.certFile (if unset, the bridges generate a certificate)"),
-		"grpc.server.security.privateKey":          moved("agents.tls.keyFile"),
-		"grpc.server.security.privateKeyPassword":  moved("agents.tls.keyPasswordFile"),
-		"grpc.server.security.trustCertCollection": moved("agents.tls.clientCaFile"),
-		"grpc.server.security.clientAuth": obsolete(
+		"grpc.server.security.privateKey":          movedSetting("agents.tls.keyFile"),
+		"grpc.server.security.privateKeyPassword":  movedSetting("agents.tls.keyPasswordFile"),
+		"grpc.server.security.trustCertCollection": movedSetting("agents.tls.clientCaFile"),
+		"grpc.server.security.clientAuth": obsoleteSetting(
 			"agents always authenticate, with agents.certificates, agents.serviceAccounts, or a token"),
-		"grpc.server.security.ciphers":                   obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
-		"grpc.server.security.protocols":                 obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
-		"grpc.server.security.keepAliveHeartbeatSeconds": obsolete(adviceHeartbeat),
-		"grpc.server.security.KeepAliveTimeOutSeconds":   obsolete(adviceHeartbeat),
-		"grpc.auth.x509.enabled":                         moved("agents.certificates"),
-		"grpc.auth.x509.filters": moved(
+		"grpc.server.security.ciphers":                   obsoleteSetting("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
+		"grpc.server.security.protocols":                 obsoleteSetting("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
+		"grpc.server.security.keepAliveHeartbeatSeconds": obsoleteSetting(adviceHeartbeat),
+		"grpc.server.security.KeepAliveTimeOutSeconds":   obsoleteSetting(adviceHeartbeat),
+		"grpc.auth.x509.enabled":                         movedSetting("agents.certificates"),
+		"grpc.auth.x509.filters": movedSetting(
 			"agents.certificates (each rule also lists the accounts that a certificate may serve)"),
 
 		"heartbeat": obsoleteSection(adviceHeartbeat),
@@ -80,36 +82,36 @@ func knownSettings() map[string]knownSetting {
 		"operations.retry": obsoleteSection(
 			"operations.absentWait sets how long an operation waits for a disconnected agent"),
 		"operations.database":                obsoleteSection("operations are not routed through the database"),
-		"jobs.operation-history.purge.weeks": moved("operations.retention"),
-		"jobs.operation-history.purge.cron":  obsolete("expired history is deleted continuously"),
+		"jobs.operation-history.purge.weeks": movedSetting("operations.retention"),
+		"jobs.operation-history.purge.cron":  obsoleteSetting("expired history is deleted continuously"),
 		"v2-cache-eviction": obsoleteSection(
 			"rows left by Clouddriver's polling are deleted when an agent takes over the account"),
-		"ops.processTime.metric.result.maxLength": obsolete("metrics do not include result text"),
+		"ops.processTime.metric.result.maxLength": obsoleteSetting("metrics do not include result text"),
 
-		"runtime.defaults.onlySpinnakerManaged": moved("cache.policies[].onlySpinnakerManaged with accounts: [\"*\"]"),
-		"runtime.defaults.customResources":      moved("cache.policies[].customResources with accounts: [\"*\"]"),
+		"runtime.defaults.onlySpinnakerManaged": movedSetting("cache.policies[].onlySpinnakerManaged with accounts: [\"*\"]"),
+		"runtime.defaults.customResources":      movedSetting("cache.policies[].customResources with accounts: [\"*\"]"),
 		"runtime.accounts": {
 			status:         Moved,
 			includesNested: true,
 			advice:         "cache.policies[].onlySpinnakerManaged and customResources, in a policy for that account (the first matching policy applies)",
 		},
 
-		"dynamicAccounts.enabled": obsolete(
+		"dynamicAccounts.enabled": obsoleteSetting(
 			"dynamic accounts are enabled by default; set accounts.dynamic.disabled to disable them"),
-		"dynamicAccounts.scan": moved(
+		"dynamicAccounts.scan": movedSetting(
 			"accounts.dynamic.scan (to enable the scan, specify patterns)"),
-		"dynamicAccounts.interceptor.enabled": moved(
+		"dynamicAccounts.interceptor.enabled": movedSetting(
 			"accounts.dynamic.scan.withoutInterception, with the opposite value"),
-		"dynamicAccounts.namePatterns": moved(
+		"dynamicAccounts.namePatterns": movedSetting(
 			"accounts.dynamic.scan.stored, with * wildcards instead of regular expressions (accounts.dynamic.scan.except excludes names)"),
-		"dynamicAccounts.credentialScanNamePatterns": moved(
+		"dynamicAccounts.credentialScanNamePatterns": movedSetting(
 			"accounts.dynamic.scan.configured, with * wildcards instead of regular expressions"),
-		"dynamicAccounts.maxRetries": obsolete(
+		"dynamicAccounts.maxRetries": obsoleteSetting(
 			"a failed account is retried until you remove it"),
-		"dynamicAccounts.retryFrequencySeconds": obsolete(
+		"dynamicAccounts.retryFrequencySeconds": obsoleteSetting(
 			"a failed account is retried with exponential backoff, from 5 seconds to 5 minutes"),
-		"dynamicAccounts.scanBatchSize":        moved("accounts.dynamic.scan.batch"),
-		"dynamicAccounts.scanFrequencySeconds": moved("accounts.dynamic.scan.interval"),
+		"dynamicAccounts.scanBatchSize":        movedSetting("accounts.dynamic.scan.batch"),
+		"dynamicAccounts.scanFrequencySeconds": movedSetting("accounts.dynamic.scan.interval"),
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 	// dialTimeout makes an unreachable cluster fail quickly.
 	dialTimeout = 5 * time.Second
 	// idleTimeout closes a connection before a load balancer or a sleeping laptop is likely to drop it silently.
-	idleTimeout = 30 * time.Second
+	idleConnTimeout = 30 * time.Second
 	// maxConnections limits port-forward sessions. It is the number of connections that a browser opens.
 	maxConnections = 6
 	// maxPodAttempts limits how many running pods are tried before a connection attempt fails.
@@ -56,17 +56,17 @@ func (l Location) String() string {
 // Client sends HTTP requests to a bridge in a cluster. It connects on first use, and finds a bridge again after a
 // failure. It is safe for concurrent use.
 type Client struct {
-	options Options
-	api     *rest.RESTClient
+	options    Options
+	restClient *rest.RESTClient
 	// server is the API server's URL without credentials.
-	server string
+	apiServerURL string
 
 	// connecting is a lock that respects contexts. The first search that finds a bridge sets the namespace in
 	// cluster, which never changes afterwards.
-	connecting chan struct{}
-	cluster    Cluster
+	connectLock chan struct{}
+	cluster     Cluster
 	// current is the most recent endpoint, which may have failed.
-	current atomic.Pointer[endpoint]
+	currentEndpoint atomic.Pointer[endpoint]
 }
 
 // endpoint is the admin API of one pod.
@@ -97,11 +97,11 @@ func New(cluster *Cluster, options Options) (*Client, error) {
 	}
 	server := api.Get().URL()
 	return &Client{
-		options:    options,
-		api:        api,
-		server:     server.Scheme + "://" + server.Host,
-		connecting: make(chan struct{}, 1),
-		cluster:    *cluster,
+		options:      options,
+		restClient:   api,
+		apiServerURL: server.Scheme + "://" + server.Host,
+		connectLock:  make(chan struct{}, 1),
+		cluster:      *cluster,
 	}, nil
 }
 
@@ -121,7 +121,7 @@ func (c *Client) Connect(ctx context.Context) error {
 
 // Location returns the location of the bridge that was used last, and reports whether there is one.
 func (c *Client) Location() (Location, bool) {
-	if e := c.current.Load(); e != nil {
+	if e := c.currentEndpoint.Load(); e != nil {
 		return e.location, true
 	}
 	return Location{}, false
@@ -138,8 +138,8 @@ func (c *Client) Token(ctx context.Context) (string, error) {
 
 // Close closes the idle connections and port-forward sessions.
 func (c *Client) Close() {
-	utilnet.CloseIdleConnectionsFor(c.api.Client.Transport)
-	if e := c.current.Load(); e != nil {
+	utilnet.CloseIdleConnectionsFor(c.restClient.Client.Transport)
+	if e := c.currentEndpoint.Load(); e != nil {
 		e.discard()
 	}
 }
@@ -151,33 +151,33 @@ func (e *endpoint) discard() {
 
 func (c *Client) connect(ctx context.Context) (*endpoint, error) {
 	select {
-	case c.connecting <- struct{}{}:
-		defer func() { <-c.connecting }()
+	case c.connectLock <- struct{}{}:
+		defer func() { <-c.connectLock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if e := c.current.Load(); e != nil && !e.failed.Load() {
+	if e := c.currentEndpoint.Load(); e != nil && !e.failed.Load() {
 		return e, nil
 	}
-	e, err := c.openBest(ctx)
+	e, err := c.connectToBestPod(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) && err != nil {
 		return nil, ctx.Err()
 	}
 	if err == nil {
-		c.current.Store(e)
+		c.currentEndpoint.Store(e)
 	}
 	return e, err
 }
 
 // openBest returns the first running bridge that responds, or the error of the most suitable one.
-func (c *Client) openBest(ctx context.Context) (*endpoint, error) {
-	pods, err := c.search(ctx)
+func (c *Client) connectToBestPod(ctx context.Context) (*endpoint, error) {
+	pods, err := c.findBridgePods(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var first error
 	for _, pod := range pods[:min(len(pods), maxPodAttempts)] {
-		e, err := c.open(ctx, pod)
+		e, err := c.connectToPod(ctx, pod)
 		if err == nil {
 			return e, nil
 		}
@@ -196,8 +196,8 @@ func hasReason(err error, reason Reason) bool {
 	return errors.As(err, &known) && known.Reason == reason
 }
 
-func (c *Client) open(ctx context.Context, pod bridgePod) (*endpoint, error) {
-	settings, err := c.readSettings(ctx, pod)
+func (c *Client) connectToPod(ctx context.Context, pod bridgePod) (*endpoint, error) {
+	settings, err := c.readAdminSettings(ctx, pod)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (c *Client) open(ctx context.Context, pod bridgePod) (*endpoint, error) {
 		},
 		TLSClientConfig:     c.options.TLS,
 		TLSHandshakeTimeout: requestTimeout,
-		IdleConnTimeout:     idleTimeout,
+		IdleConnTimeout:     idleConnTimeout,
 		MaxConnsPerHost:     maxConnections,
 		MaxIdleConnsPerHost: maxConnections,
 	}

@@ -21,7 +21,7 @@ const DefaultNamespace = "spinnaker"
 const inClusterContext = "in-cluster"
 
 // maxListed is the number of names that an error lists.
-const maxListed = 10
+const maxNamesInError = 10
 
 // ErrNoKubeconfig reports that the user selected no cluster, and that the machine has no default cluster.
 var ErrNoKubeconfig = errors.New("no kubeconfig found")
@@ -59,7 +59,7 @@ func Load(s Selection) (*Cluster, error) {
 		return nil, fmt.Errorf("cannot read the kubeconfig: %w", err)
 	}
 	name := cmp.Or(s.Context, raw.CurrentContext)
-	context, contexts := raw.Contexts[name], abbreviate(slices.Sorted(maps.Keys(raw.Contexts)))
+	context, contexts := raw.Contexts[name], joinTruncated(slices.Sorted(maps.Keys(raw.Contexts)))
 	switch {
 	case context != nil:
 	case len(raw.Contexts) > 0 && name == "":
@@ -99,9 +99,9 @@ func Load(s Selection) (*Cluster, error) {
 }
 
 // abbreviate joins the first maxListed names.
-func abbreviate(names []string) string {
-	if len(names) > maxListed {
-		return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+func joinTruncated(names []string) string {
+	if len(names) > maxNamesInError {
+		return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxNamesInError], ", "), len(names)-maxNamesInError)
 	}
 	return strings.Join(names, ", ")
 }

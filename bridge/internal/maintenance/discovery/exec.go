@@ -34,7 +34,7 @@ type adminSettings struct {
 
 // readSettings returns the admin settings from the pod spec. If the client may use exec, settings that the pod spec
 // lacks come from the bridge's configuration file.
-func (c *Client) readSettings(ctx context.Context, pod bridgePod) (adminSettings, error) {
+func (c *Client) readAdminSettings(ctx context.Context, pod bridgePod) (adminSettings, error) {
 	settings := adminSettings{
 		Address:   pod.env("FAIRLEAD_ADMIN_ADDRESS"),
 		TokenFile: pod.env("FAIRLEAD_ADMIN_TOKEN_FILE"),
@@ -43,7 +43,7 @@ func (c *Client) readSettings(ctx context.Context, pod bridgePod) (adminSettings
 		return settings, nil
 	}
 	content, err := c.readFile(ctx, pod, pod.configFile())
-	if unreadable := (*unreadableError)(nil); errors.As(err, &unreadable) {
+	if unreadable := (*unreadableFileError)(nil); errors.As(err, &unreadable) {
 		return settings, nil // The configuration file is optional.
 	}
 	if err != nil {
@@ -63,12 +63,12 @@ func (c *Client) readSettings(ctx context.Context, pod bridgePod) (adminSettings
 func (c *Client) readToken(ctx context.Context, pod bridgePod, file string) (string, error) {
 	if file == "" {
 		return "", errorf(Ambiguous, "cannot locate the admin token of the bridge in %s; pass a user token with "+
-			"--token-file, or set FAIRLEAD_ADMIN_TOKEN_FILE to a literal value in the container's env", c.describe(pod))
+			"--token-file, or set FAIRLEAD_ADMIN_TOKEN_FILE to a literal value in the container's env", c.describePod(pod))
 	}
 	content, err := c.readFile(ctx, pod, file)
-	if unreadable := (*unreadableError)(nil); errors.As(err, &unreadable) {
+	if unreadable := (*unreadableFileError)(nil); errors.As(err, &unreadable) {
 		return "", errorf(Unavailable, "cannot read the admin token in %s: %v; if the bridge is starting, retry; "+
-			"otherwise run: %s", c.describe(pod), err, c.logsCommand(pod, false))
+			"otherwise run: %s", c.describePod(pod), err, c.logsCommand(pod, false))
 	}
 	if err != nil {
 		return "", err
@@ -76,24 +76,24 @@ func (c *Client) readToken(ctx context.Context, pod bridgePod, file string) (str
 	token := strings.TrimSpace(string(content))
 	if token == "" || strings.ContainsFunc(token, unicode.IsControl) {
 		return "", errorf(Unavailable, "file %s in %s must contain exactly one token; correct the file, or pass a "+
-			"user token with --token-file", file, c.describe(pod))
+			"user token with --token-file", file, c.describePod(pod))
 	}
 	return token, nil
 }
 
 // unreadableError reports that the command ran in the container, but did not print the file.
-type unreadableError struct{ message string }
+type unreadableFileError struct{ message string }
 
-func (e *unreadableError) Error() string { return e.message }
+func (e *unreadableFileError) Error() string { return e.message }
 
 func (c *Client) readFile(ctx context.Context, pod bridgePod, file string) ([]byte, error) {
-	request := c.subresource(pod, "exec").Param("container", pod.container.Name).
+	request := c.subresourceRequest(pod, "exec").Param("container", pod.container.Name).
 		Param("stdout", "true").Param("stderr", "true")
 	for _, word := range ReadFileCommand(file) {
 		request.Param("command", word)
 	}
-	u := c.newUpgrade()
-	content, err := await(ctx, requestTimeout, func(ctx context.Context) ([]byte, error) {
+	u := c.newUpgradeRequest()
+	content, err := callWithTimeout(ctx, requestTimeout, func(ctx context.Context) ([]byte, error) {
 		websocket, err := remotecommand.NewWebSocketExecutor(u.config, http.MethodGet, request.URL().String())
 		if err != nil {
 			return nil, err
@@ -109,18 +109,18 @@ func (c *Client) readFile(ctx context.Context, pod bridgePod, file string) ([]by
 		var stdout, stderr limitedBuffer
 		err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdout: &stdout, Stderr: &stderr})
 		if exit := (utilexec.CodeExitError{}); errors.As(err, &exit) {
-			return nil, &unreadableError{cmp.Or(strings.TrimSpace(stderr.content.String()), err.Error())}
+			return nil, &unreadableFileError{cmp.Or(strings.TrimSpace(stderr.content.String()), err.Error())}
 		}
 		if err != nil {
 			return nil, err
 		}
 		if stdout.truncated {
-			return nil, &unreadableError{fmt.Sprintf("%s is larger than %d bytes", file, maxFileBytes)}
+			return nil, &unreadableFileError{fmt.Sprintf("%s is larger than %d bytes", file, maxFileBytes)}
 		}
 		return textfile.DecodeFile(file, stdout.content.Bytes())
 	}, nil)
 
-	var unreadable *unreadableError
+	var unreadable *unreadableFileError
 	switch {
 	case err == nil || errors.As(err, &unreadable):
 		return content, err
@@ -129,10 +129,10 @@ func (c *Client) readFile(ctx context.Context, pod bridgePod, file string) ([]by
 	case u.status.Load() == http.StatusForbidden:
 		return nil, errorf(Denied, `cannot read the admin token in %s: %v; request the RBAC permission "create" on `+
 			`"pods/exec", or pass a user token with --token-file and --bridge-namespace %s`,
-			c.describe(pod), err, pod.Namespace)
+			c.describePod(pod), err, pod.Namespace)
 	}
 	return nil, errorf(Unavailable, "cannot read the admin token in %s: %v; retry, or pass a user token with "+
-		"--token-file and --bridge-namespace %s", c.describe(pod), err, pod.Namespace)
+		"--token-file and --bridge-namespace %s", c.describePod(pod), err, pod.Namespace)
 }
 
 // limitedBuffer keeps at most maxFileBytes.

@@ -24,8 +24,8 @@ const (
 type bridgePod struct {
 	*corev1.Pod
 
-	container corev1.Container
-	status    corev1.ContainerStatus
+	container       corev1.Container
+	containerStatus corev1.ContainerStatus
 }
 
 // asBridgePod reports whether a pod has a bridge as a container or as a native sidecar.
@@ -34,14 +34,14 @@ func asBridgePod(pod *corev1.Pod) (bridgePod, bool) {
 		return c.RestartPolicy == nil || *c.RestartPolicy != corev1.ContainerRestartPolicyAlways
 	})
 	containers := slices.Concat(pod.Spec.Containers, sidecars)
-	i := slices.IndexFunc(containers, isBridge)
+	i := slices.IndexFunc(containers, isBridgeContainer)
 	if i < 0 {
 		return bridgePod{}, false
 	}
 	found := bridgePod{Pod: pod.DeepCopy(), container: containers[i]}
 	for _, status := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
 		if status.Name == found.container.Name {
-			found.status = status
+			found.containerStatus = status
 		}
 	}
 	return found, true
@@ -49,7 +49,7 @@ func asBridgePod(pod *corev1.Pod) (bridgePod, bool) {
 
 // isBridge recognizes a container by its name or, if an installer renamed the container, by its image. Jobs use the
 // same image for the CLI and for subcommands, so the container must also run the server.
-func isBridge(c corev1.Container) bool {
+func isBridgeContainer(c corev1.Container) bool {
 	if c.Name == bridgeName {
 		return true
 	}
@@ -65,7 +65,7 @@ func isBridge(c corev1.Container) bool {
 	return image == bridgeName && (len(args) == 0 || strings.HasPrefix(args[0], "-"))
 }
 
-func (p bridgePod) isRunning() bool { return p.status.State.Running != nil }
+func (p bridgePod) isRunning() bool { return p.containerStatus.State.Running != nil }
 
 func (p bridgePod) isReady() bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
@@ -88,7 +88,7 @@ func comparePods(a, b bridgePod) int {
 	return cmp.Or(
 		prefer(bridgePod.isRunning),
 		prefer(func(p bridgePod) bool { return p.DeletionTimestamp == nil }),
-		prefer(func(p bridgePod) bool { return p.status.Ready }),
+		prefer(func(p bridgePod) bool { return p.containerStatus.Ready }),
 		prefer(bridgePod.isReady),
 		// Of split Clouddrivers, clouddriver-rw runs the deployments.
 		prefer(func(p bridgePod) bool { return strings.Contains(p.Name, "clouddriver-rw-") }),
@@ -99,18 +99,18 @@ func comparePods(a, b bridgePod) int {
 // notRunningReason describes a bridge container that is not running, and reports whether it has crashed.
 func (p bridgePod) notRunningReason() (reason string, crashed bool) {
 	reason = cmp.Or(string(p.Status.Phase), "Pending")
-	if waiting := p.status.State.Waiting; waiting != nil && waiting.Reason != "" {
+	if waiting := p.containerStatus.State.Waiting; waiting != nil && waiting.Reason != "" {
 		reason = waiting.Reason
 	}
-	exit := cmp.Or(p.status.State.Terminated, p.status.LastTerminationState.Terminated)
+	exit := cmp.Or(p.containerStatus.State.Terminated, p.containerStatus.LastTerminationState.Terminated)
 	if exit == nil {
 		return reason, false
 	}
-	if p.status.State.Waiting == nil {
+	if p.containerStatus.State.Waiting == nil {
 		reason = "Terminated"
 	}
 	return fmt.Sprintf("%s; last exit: %s, code %d; restarts: %d", reason, cmp.Or(exit.Reason, "unknown"),
-		exit.ExitCode, p.status.RestartCount), true
+		exit.ExitCode, p.containerStatus.RestartCount), true
 }
 
 // env returns the value of an environment variable if the pod spec contains it literally.

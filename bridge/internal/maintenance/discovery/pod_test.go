@@ -66,15 +66,15 @@ func TestComparePods_PrefersReadyPodsThatAreNotTerminating(t *testing.T) {
 			Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.PodStatus{
 				Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 			}},
-			status: corev1.ContainerStatus{
+			containerStatus: corev1.ContainerStatus{
 				Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 			},
 		}
 	}
 	pods[2].Status.Conditions = nil
-	pods[3].status.Ready = false
+	pods[3].containerStatus.Ready = false
 	pods[4].DeletionTimestamp = &metav1.Time{}
-	pods[5].status.State.Running = nil
+	pods[5].containerStatus.State.Running = nil
 	slices.Reverse(pods)
 	slices.SortFunc(pods, comparePods)
 	for i, pod := range pods {
@@ -87,7 +87,7 @@ func TestComparePods_PrefersReadyPodsThatAreNotTerminating(t *testing.T) {
 func TestAwait_AbandonsACallThatIgnoresItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release, discarded := make(chan struct{}), make(chan string)
-		_, err := await(t.Context(), 15*time.Second, func(context.Context) (string, error) {
+		_, err := callWithTimeout(t.Context(), 15*time.Second, func(context.Context) (string, error) {
 			<-release
 			return "session", nil
 		}, func(value string) { discarded <- value })

@@ -26,8 +26,8 @@ const (
 // dial opens a port-forward session for one connection. Sessions are not shared, because a stream that fails or
 // stalls affects every other stream of its session.
 func (c *Client) dial(ctx context.Context, pod bridgePod, port int) (net.Conn, error) {
-	u, address := c.newUpgrade(), c.subresource(pod, "portforward").URL()
-	conn, err := await(ctx, requestTimeout, func(context.Context) (*forwardedConn, error) {
+	u, address := c.newUpgradeRequest(), c.subresourceRequest(pod, "portforward").URL()
+	conn, err := callWithTimeout(ctx, requestTimeout, func(context.Context) (*forwardedConn, error) {
 		websocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(address, u.config)
 		if err != nil {
 			return nil, err
@@ -56,10 +56,10 @@ func (c *Client) dial(ctx context.Context, pod bridgePod, port int) (net.Conn, e
 		return nil, c.explainUnauthorized()
 	case u.status.Load() == http.StatusForbidden:
 		return nil, errorf(Denied, `cannot forward a port to %s: %v; request the RBAC permission "create" on `+
-			`"pods/portforward"`, c.describe(pod), err)
+			`"pods/portforward"`, c.describePod(pod), err)
 	}
 	return nil, errorf(Unavailable, "cannot forward a port to %s: %v; retry, or check the pod with: %s",
-		c.describe(pod), err, c.kubectlCommand("describe pod "+pod.Name))
+		c.describePod(pod), err, c.kubectlCommand("describe pod "+pod.Name))
 }
 
 // openStreams creates the pair of streams that the port-forward protocol requires for a connection.
@@ -79,34 +79,34 @@ func openStreams(session httpstream.Connection, port int) (*forwardedConn, error
 	if err := errorStream.Close(); err != nil {
 		return nil, err
 	}
-	conn := &forwardedConn{session: session, explained: make(chan struct{})}
+	conn := &forwardedConn{session: session, errorStreamDone: make(chan struct{})}
 	go func() {
-		defer close(conn.explained)
+		defer close(conn.errorStreamDone)
 		if message, _ := io.ReadAll(io.LimitReader(errorStream, maxStreamErrorBytes)); len(message) > 0 {
 			conn.streamError = errors.New(string(message))
 		}
 	}()
-	conn.data, err = open(corev1.StreamTypeData)
+	conn.dataStream, err = open(corev1.StreamTypeData)
 	return conn, err
 }
 
 // forwardedConn is a TCP connection to a pod. It has no deadlines; an HTTP transport closes it to cancel a request.
 type forwardedConn struct {
-	session httpstream.Connection
-	data    httpstream.Stream
-	closing sync.Once
+	session    httpstream.Connection
+	dataStream httpstream.Stream
+	closeOnce  sync.Once
 	// explained is closed when the error stream has ended and streamError is final.
-	explained   chan struct{}
-	streamError error
+	errorStreamDone chan struct{}
+	streamError     error
 }
 
 func (c *forwardedConn) Read(p []byte) (int, error) {
-	n, err := c.data.Read(p)
+	n, err := c.dataStream.Read(p)
 	if err == nil {
 		return n, nil
 	}
 	select {
-	case <-c.explained:
+	case <-c.errorStreamDone:
 		if c.streamError != nil {
 			err = c.streamError
 		}
@@ -115,11 +115,11 @@ func (c *forwardedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *forwardedConn) Write(p []byte) (int, error) { return c.data.Write(p) }
+func (c *forwardedConn) Write(p []byte) (int, error) { return c.dataStream.Write(p) }
 
 // Close does not wait, because closing a session writes to a network connection that may have stalled.
 func (c *forwardedConn) Close() error {
-	c.closing.Do(func() { go func() { _ = c.session.Close() }() })
+	c.closeOnce.Do(func() { go func() { _ = c.session.Close() }() })
 	return nil
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 // search returns the running bridges of one installation, best first.
-func (c *Client) search(ctx context.Context) ([]bridgePod, error) {
+func (c *Client) findBridgePods(ctx context.Context) ([]bridgePod, error) {
 	namespaces := []string{c.cluster.Namespace}
 	if !c.cluster.NamespaceSelected {
 		namespaces = append(slices.Compact(append(namespaces, DefaultNamespace)), metav1.NamespaceAll)
@@ -58,8 +58,9 @@ func (c *Client) listBridges(ctx context.Context, namespace string) ([]bridgePod
 	}
 	var bridges []bridgePod
 	for next := ""; ; {
-		page, err := await(ctx, timeout, func(ctx context.Context) (*corev1.PodList, error) {
-			request := c.api.Get().NamespaceIfScoped(namespace, namespace != metav1.NamespaceAll).Resource("pods").
+		page, err := callWithTimeout(ctx, timeout, func(ctx context.Context) (*corev1.PodList, error) {
+			request := c.restClient.Get().NamespaceIfScoped(namespace, namespace != metav1.NamespaceAll).
+				Resource("pods").
 				Param("fieldSelector", selector).Param("limit", strconv.Itoa(podPageSize)).MaxRetries(1)
 			if next != "" {
 				request.Param("continue", next)
@@ -89,7 +90,7 @@ func (c *Client) selectRunning(pods []bridgePod) ([]bridgePod, error) {
 	slices.Sort(namespaces)
 	if namespaces = slices.Compact(namespaces); len(namespaces) > 1 {
 		return nil, errorf(Ambiguous, "context %q has bridges in several namespaces: %s; "+
-			"select one with --bridge-namespace", c.cluster.Context, abbreviate(namespaces))
+			"select one with --bridge-namespace", c.cluster.Context, joinTruncated(namespaces))
 	}
 	if !c.cluster.NamespaceSelected {
 		c.cluster.Namespace, c.cluster.NamespaceSelected = namespaces[0], true
@@ -100,10 +101,10 @@ func (c *Client) selectRunning(pods []bridgePod) ([]bridgePod, error) {
 		reason, crashed := best.notRunningReason()
 		if crashed {
 			return nil, errorf(Unavailable, "the bridge in %s is crashing (%s); to see why, run: %s",
-				c.describe(best), reason, c.logsCommand(best, best.status.State.Terminated == nil))
+				c.describePod(best), reason, c.logsCommand(best, best.containerStatus.State.Terminated == nil))
 		}
 		return nil, errorf(Unavailable, "the bridge in %s has not started (%s); to see why, run: %s",
-			c.describe(best), reason, c.kubectlCommand("describe pod "+best.Name))
+			c.describePod(best), reason, c.kubectlCommand("describe pod "+best.Name))
 	}
 	return slices.DeleteFunc(pods, func(p bridgePod) bool { return !p.isRunning() }), nil
 }
@@ -117,7 +118,7 @@ func (c *Client) explainListError(err error) error {
 	}
 	return errorf(Unavailable, "cannot reach the cluster of context %q at %s to find a bridge in namespace %q: %v; "+
 		"check your connection and credentials, or select another cluster with --bridge-context",
-		c.cluster.Context, c.server, c.cluster.Namespace, err)
+		c.cluster.Context, c.apiServerURL, c.cluster.Namespace, err)
 }
 
 func (c *Client) explainUnauthorized() error {
@@ -160,7 +161,7 @@ func describeNamespaces(namespaces []string) string {
 	return strings.Join(parts, " or ")
 }
 
-func (c *Client) describe(pod bridgePod) string {
+func (c *Client) describePod(pod bridgePod) string {
 	return Location{Context: c.cluster.Context, Namespace: pod.Namespace, Pod: pod.Name}.String()
 }
 

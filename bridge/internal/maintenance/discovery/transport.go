@@ -45,7 +45,7 @@ func (c *Client) roundTrip(original *http.Request, withToken bool) (*http.Respon
 				return nil, dialError
 			}
 		case err != nil:
-			return nil, e.explainLoss(ctx, err)
+			return nil, e.connectionLostError(ctx, err)
 		case response.StatusCode == http.StatusUnauthorized && c.options.ReadToken:
 			// A new pod with the same name has a new token.
 			e.discard()
@@ -66,7 +66,7 @@ func (c *Client) roundTrip(original *http.Request, withToken bool) (*http.Respon
 }
 
 // explainLoss converts the error of a request that the bridge may have received.
-func (e *endpoint) explainLoss(ctx context.Context, err error) error {
+func (e *endpoint) connectionLostError(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
@@ -85,7 +85,7 @@ type responseBody struct {
 func (b *responseBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = b.endpoint.explainLoss(b.ctx, err)
+		err = b.endpoint.connectionLostError(b.ctx, err)
 	}
 	return n, err
 }

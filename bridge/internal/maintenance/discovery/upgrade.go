@@ -17,7 +17,7 @@ const requestTimeout = 15 * time.Second
 
 // await runs call with a timeout. It returns as soon as the context ends, because credential plugins and client-go's
 // connection upgrades ignore contexts. If call succeeds after that, discard receives its result.
-func await[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error),
+func callWithTimeout[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error),
 	discard func(T)) (T, error) {
 	// Errors are returned to the caller, so client-go must not also log them to the user's terminal.
 	ctx, cancel := context.WithTimeoutCause(klog.NewContext(ctx, klog.Logger{}), timeout,
@@ -54,13 +54,13 @@ func shouldUseSPDY(err error) bool {
 }
 
 // upgrade is one exec or port-forward request. It records the response status, which client-go's SPDY errors omit.
-type upgrade struct {
+type upgradeRequest struct {
 	config *rest.Config
 	status atomic.Int64
 }
 
-func (c *Client) newUpgrade() *upgrade {
-	u := &upgrade{config: rest.CopyConfig(c.cluster.Config)}
+func (c *Client) newUpgradeRequest() *upgradeRequest {
+	u := &upgradeRequest{config: rest.CopyConfig(c.cluster.Config)}
 	u.config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripperFunc(func(request *http.Request) (*http.Response, error) {
 			response, err := next.RoundTrip(request)
@@ -78,6 +78,6 @@ type roundTripperFunc func(*http.Request) (*http.Response, error)
 func (f roundTripperFunc) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
 // subresource starts a request for a subresource of a pod.
-func (c *Client) subresource(pod bridgePod, name string) *rest.Request {
-	return c.api.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource(name)
+func (c *Client) subresourceRequest(pod bridgePod, name string) *rest.Request {
+	return c.restClient.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource(name)
 }

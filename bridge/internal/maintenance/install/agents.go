@@ -18,38 +18,38 @@ const (
 	// besideArmoryPort is the bridge's port while the Armory Scale Agent plugin listens on agentPort in the same pod.
 	besideArmoryPort = 9191
 
-	sidecarService      = "spin-clouddriver-grpc"
-	standaloneService   = "fairlead-bridge-grpc"
-	besideArmoryService = "fairlead-grpc"
+	sidecarServiceName      = "spin-clouddriver-grpc"
+	standaloneServiceName   = "fairlead-bridge-grpc"
+	besideArmoryServiceName = "fairlead-grpc"
 )
 
 // agentAccess is how agents reach the bridges.
 type agentAccess struct {
-	service      string
-	besideArmory bool
-	advertise    string
-	tlsNames     []string
+	serviceName      string
+	besideArmory     bool
+	advertiseAddress string
+	tlsNames         []string
 	// spec holds the type of the Service and the fields that belong to a load balancer.
-	spec        corev1.ServiceSpec
+	serviceSpec corev1.ServiceSpec
 	annotations map[string]string
 }
 
 func (p *plan) resolveAgentAccess(ctx context.Context) error {
-	a := &p.agents
+	a := &p.agentAccess
 	p.resolveAgentService()
-	internal := a.service + "." + p.namespace
-	internalNames := []string{internal + ".svc", internal + ".svc.cluster.local", internal, a.service}
+	internal := a.serviceName + "." + p.namespace
+	internalNames := []string{internal + ".svc", internal + ".svc.cluster.local", internal, a.serviceName}
 	var previousNames []string
-	if names := p.previous.variable(tlsNamesVariable); names != "" {
+	if names := p.previousBridge.envValue(tlsNamesVariable); names != "" {
 		previousNames = strings.Split(strings.ReplaceAll(names, " ", ""), ",")
 	}
 
 	address, source := p.AgentAddress, "--agent-address"
 	if address == "" {
-		address, source = p.configuredAdvertise(), "the bridge configuration"
+		address, source = p.configuredAdvertiseAddress(), "the bridge configuration"
 	}
-	if address == "" && p.previous.isStandalone() == p.standalone {
-		address, source = p.previous.variable(advertiseVariable), previousSource
+	if address == "" && p.previousBridge.isStandalone() == p.standalone {
+		address, source = p.previousBridge.envValue(advertiseAddressVariable), previousBridgeSource
 		if address == "" && len(previousNames) > 0 {
 			address = previousNames[0]
 		}
@@ -58,8 +58,8 @@ func (p *plan) resolveAgentAccess(ctx context.Context) error {
 	if !ok {
 		host, port, source = internalNames[0], agentPort, "the Service for agents"
 	}
-	a.advertise = net.JoinHostPort(host, strconv.Itoa(port))
-	p.recordSetting("Agent address", a.advertise, source)
+	a.advertiseAddress = net.JoinHostPort(host, strconv.Itoa(port))
+	p.recordSetting("Agent address", a.advertiseAddress, source)
 	// Agents that are already installed verify the name that they were given, so earlier names stay.
 	for _, name := range slices.Concat([]string{host}, p.TLSNames, previousNames, internalNames) {
 		if !slices.Contains(a.tlsNames, name) {
@@ -76,38 +76,38 @@ func (p *plan) resolveAgentAccess(ctx context.Context) error {
 			"point at the load balancer")
 	case isInternal:
 		p.warn("Only agents in Spinnaker's cluster can reach %s. For other clusters, pass --agent-address and "+
-			"--load-balancer-source-range.", a.advertise)
-	case a.spec.Type == "" && p.AgentAddress != "":
+			"--load-balancer-source-range.", a.advertiseAddress)
+	case a.serviceSpec.Type == "" && p.AgentAddress != "":
 		p.warn("Route %s to port %d of Service %s with TLS passthrough, or pass --load-balancer-source-range to create "+
-			"a load balancer.", a.advertise, agentPort, a.service)
+			"a load balancer.", a.advertiseAddress, agentPort, a.serviceName)
 	}
 	return nil
 }
 
 func (p *plan) resolveAgentService() {
-	a, source := &p.agents, ""
+	a, source := &p.agentAccess, ""
 	switch {
 	case p.standalone:
-		a.service = standaloneService
+		a.serviceName = standaloneServiceName
 		return
 	case p.BesideArmory != nil:
 		a.besideArmory, source = *p.BesideArmory, "--beside-armory"
-	case p.previous.variable(listenVariable) == ":"+strconv.Itoa(besideArmoryPort):
-		a.besideArmory, source = true, previousSource
-	case p.config != nil:
-		a.besideArmory = p.config.isTrue("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled") ||
-			p.config.isTrue("armory.kubesvc.enabled")
+	case p.previousBridge.envValue(listenAddressVariable) == ":"+strconv.Itoa(besideArmoryPort):
+		a.besideArmory, source = true, previousBridgeSource
+	case p.clouddriverConfig != nil:
+		a.besideArmory = p.clouddriverConfig.isTrue("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled") ||
+			p.clouddriverConfig.isTrue("armory.kubesvc.enabled")
 		source = "Clouddriver's configuration"
 	}
-	a.service = sidecarService
+	a.serviceName = sidecarServiceName
 	if a.besideArmory {
-		a.service = besideArmoryService
-		p.recordSetting("Armory Scale Agent", "keeps port 9091 and Service "+sidecarService, source)
+		a.serviceName = besideArmoryServiceName
+		p.recordSetting("Armory Scale Agent", "keeps port 9091 and Service "+sidecarServiceName, source)
 	}
 }
 
 // configuredAdvertise returns agents.advertise from the bridge configuration, which the variable would override.
-func (p *plan) configuredAdvertise() string {
+func (p *plan) configuredAdvertiseAddress() string {
 	var config struct{ Agents struct{ Advertise string } }
 	if yaml.Unmarshal(p.bridgeConfig, &config) != nil {
 		return ""
@@ -116,19 +116,19 @@ func (p *plan) configuredAdvertise() string {
 }
 
 func (p *plan) resolveLoadBalancer(ctx context.Context) error {
-	a := &p.agents
+	a := &p.agentAccess
 	a.annotations = map[string]string{}
 	source := "--load-balancer-source-range"
-	if p.previous != nil {
+	if p.previousBridge != nil {
 		var live corev1.Service
-		if _, err := p.cluster.get(ctx, p.namespace, "services", a.service, &live); err != nil {
+		if _, err := p.cluster.get(ctx, p.namespace, "services", a.serviceName, &live); err != nil {
 			return err
 		}
 		maps.Copy(a.annotations, live.Annotations)
 		delete(a.annotations, corev1.LastAppliedConfigAnnotation)
 		delete(a.annotations, existingKeyAnnotation)
 		if s := live.Spec; s.Type == corev1.ServiceTypeLoadBalancer || s.Type == corev1.ServiceTypeNodePort {
-			a.spec = corev1.ServiceSpec{Type: s.Type, LoadBalancerSourceRanges: s.LoadBalancerSourceRanges,
+			a.serviceSpec = corev1.ServiceSpec{Type: s.Type, LoadBalancerSourceRanges: s.LoadBalancerSourceRanges,
 				LoadBalancerClass: s.LoadBalancerClass, LoadBalancerIP: s.LoadBalancerIP,
 				ExternalTrafficPolicy: s.ExternalTrafficPolicy}
 		}
@@ -138,14 +138,14 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 		a.annotations[key] = value
 	}
 	if len(p.SourceRanges) > 0 {
-		a.spec.Type, a.spec.LoadBalancerSourceRanges = corev1.ServiceTypeLoadBalancer, p.SourceRanges
+		a.serviceSpec.Type, a.serviceSpec.LoadBalancerSourceRanges = corev1.ServiceTypeLoadBalancer, p.SourceRanges
 	} else {
 		source = "the installed Service"
 	}
-	if a.spec.Type != corev1.ServiceTypeLoadBalancer {
+	if a.serviceSpec.Type != corev1.ServiceTypeLoadBalancer {
 		return nil
 	}
-	ranges := a.spec.LoadBalancerSourceRanges
+	ranges := a.serviceSpec.LoadBalancerSourceRanges
 	p.recordSetting("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
 	isOpen := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
 	if len(ranges) == 0 || slices.ContainsFunc(ranges, isOpen) {
@@ -160,39 +160,40 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 
 // editAgentService applies the plan to the Service that agents connect to.
 func (p *plan) editAgentService(service *yaml.Node) {
-	a := p.agents
+	a := p.agentAccess
 	spec := child(service, "spec")
-	set(child(service, "metadata"), "name", scalar(a.service))
+	setKey(child(service, "metadata"), "name", scalarNode(a.serviceName))
 	for _, key := range slices.Sorted(maps.Keys(a.annotations)) {
-		set(ensure(service, "metadata", "annotations"), key, quotedScalar(a.annotations[key]))
+		setKey(ensureMapping(service, "metadata", "annotations"), key, quotedScalar(a.annotations[key]))
 	}
-	if p.key.recordExisting {
-		set(ensure(service, "metadata", "annotations"), existingKeyAnnotation, quotedScalar("true"))
+	if p.key.needsExistingKeyAnnotation {
+		setKey(ensureMapping(service, "metadata", "annotations"), existingKeyAnnotation, quotedScalar("true"))
 	}
 	if a.besideArmory {
-		set(items(child(spec, "ports"))[0], "targetPort", number(besideArmoryPort))
+		setKey(listItems(child(spec, "ports"))[0], "targetPort", numberNode(besideArmoryPort))
 	}
-	if a.spec.Type == "" {
+	if a.serviceSpec.Type == "" {
 		return
 	}
-	set(spec, "type", scalar(string(a.spec.Type)))
-	if len(a.spec.LoadBalancerSourceRanges) > 0 {
-		set(spec, "loadBalancerSourceRanges", list(a.spec.LoadBalancerSourceRanges...))
+	setKey(spec, "type", scalarNode(string(a.serviceSpec.Type)))
+	if len(a.serviceSpec.LoadBalancerSourceRanges) > 0 {
+		setKey(spec, "loadBalancerSourceRanges", listNode(a.serviceSpec.LoadBalancerSourceRanges...))
 	}
-	if a.spec.LoadBalancerClass != nil {
-		set(spec, "loadBalancerClass", scalar(*a.spec.LoadBalancerClass))
+	if a.serviceSpec.LoadBalancerClass != nil {
+		setKey(spec, "loadBalancerClass", scalarNode(*a.serviceSpec.LoadBalancerClass))
 	}
-	if a.spec.LoadBalancerIP != "" {
-		set(spec, "loadBalancerIP", scalar(a.spec.LoadBalancerIP))
+	if a.serviceSpec.LoadBalancerIP != "" {
+		setKey(spec, "loadBalancerIP", scalarNode(a.serviceSpec.LoadBalancerIP))
 	}
-	if a.spec.ExternalTrafficPolicy != "" {
-		set(spec, "externalTrafficPolicy", scalar(string(a.spec.ExternalTrafficPolicy)))
+	if a.serviceSpec.ExternalTrafficPolicy != "" {
+		setKey(spec, "externalTrafficPolicy", scalarNode(string(a.serviceSpec.ExternalTrafficPolicy)))
 	}
-	if _, port, _ := splitAddress(a.advertise); port != agentPort && a.spec.Type == corev1.ServiceTypeLoadBalancer {
+	if _, port, _ := splitAddress(a.advertiseAddress); port != agentPort &&
+		a.serviceSpec.Type == corev1.ServiceTypeLoadBalancer {
 		ports := child(spec, "ports")
-		external := clone(ports.Content[0])
-		set(external, "name", scalar("external"))
-		set(external, "port", number(int64(port)))
+		external := cloneNode(ports.Content[0])
+		setKey(external, "name", scalarNode("external"))
+		setKey(external, "port", numberNode(int64(port)))
 		ports.Content = append(ports.Content, external)
 	}
 }

@@ -17,70 +17,70 @@ import (
 	kubernetesyaml "sigs.k8s.io/yaml"
 )
 
-const serviceKind = "SpinnakerService"
+const spinnakerServiceKind = "SpinnakerService"
 
-const baseFix = "specify your kustomization directory, your SpinnakerService file, or Halyard's directory (~/.hal)"
+const baseFlagHint = "specify your kustomization directory, your SpinnakerService file, or Halyard's directory (~/.hal)"
 
 // base is the user's description of Spinnaker. The zero value stands for no base.
-type base struct {
+type baseConfig struct {
 	// path is absolute, and has no symbolic links.
 	path      string
 	platform  Method
 	namespace string
 	// data holds the Secrets and ConfigMaps that the base generates.
-	data map[objectRef]map[string][]byte
+	secretsAndConfigMaps map[objectRef]map[string][]byte
 
 	// spinnaker is set for Kustomize.
-	spinnaker *spinnaker
+	spinnaker *spinnakerInstallation
 	// file is set for Operator if the base is a file.
-	file []byte
+	spinnakerServiceYAML []byte
 	// hal is set for Operator and Halyard.
 	hal *halConfig
 }
 
-func loadBase(given string) (base, error) {
+func loadBase(given string) (baseConfig, error) {
 	if given == "" {
-		return base{}, nil
+		return baseConfig{}, nil
 	}
 	path, err := filepath.Abs(given)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return base{}, invalidf("--base: %s does not exist; %s", given, baseFix)
+		return baseConfig{}, invalidf("--base: %s does not exist; %s", given, baseFlagHint)
 	}
 	if err != nil {
-		return base{}, invalidf("--base: %v", err)
+		return baseConfig{}, invalidf("--base: %v", err)
 	}
 	if slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(path)) {
 		path = filepath.Dir(path)
 	}
-	b := base{path: path, data: map[objectRef]map[string][]byte{}}
+	b := baseConfig{path: path, secretsAndConfigMaps: map[objectRef]map[string][]byte{}}
 	var manifests []byte
 	switch {
 	case isFile(path):
-		if b.file, err = os.ReadFile(path); err != nil {
-			return base{}, invalidf("--base: %v", err)
+		if b.spinnakerServiceYAML, err = os.ReadFile(path); err != nil {
+			return baseConfig{}, invalidf("--base: %v", err)
 		}
-		manifests = b.file
+		manifests = b.spinnakerServiceYAML
 	case slices.ContainsFunc(konfig.RecognizedKustomizationFileNames(),
 		func(name string) bool { return isFile(filepath.Join(path, name)) }):
-		if manifests, err = build(path); err != nil {
-			return base{}, invalidf(`--base: cannot build %s: %v; fix it so that "kubectl kustomize" succeeds`, given, err)
+		if manifests, err = kustomizeBuild(path); err != nil {
+			return baseConfig{}, invalidf(`--base: cannot build %s: %v; fix it so that "kubectl kustomize" succeeds`, given, err)
 		}
 	case isFile(filepath.Join(path, "config")):
 		b.platform = Halyard
 		b.hal, err = readHalyardDirectory(path)
 		if err != nil {
-			return base{}, invalidf("--base: %v", err)
+			return baseConfig{}, invalidf("--base: %v", err)
 		}
-		b.namespace = text(b.hal.environment(), "location")
+		b.namespace = scalarAt(b.hal.environment(), "location")
 		return b, nil
 	default:
-		return base{}, invalidf("--base: %s has no kustomization.yaml and no Halyard config file; %s", given, baseFix)
+		return baseConfig{}, invalidf("--base: %s has no kustomization.yaml and no Halyard config file; %s", given, baseFlagHint)
 	}
 	if err := b.readManifests(given, manifests); err != nil {
-		return base{}, invalidf("--base: %v", err)
+		return baseConfig{}, invalidf("--base: %v", err)
 	}
 	return b, nil
 }
@@ -90,7 +90,7 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-func (b *base) readManifests(name string, manifests []byte) error {
+func (b *baseConfig) readManifests(name string, manifests []byte) error {
 	documents, err := parseUserYAML(name, manifests)
 	if err != nil {
 		return err
@@ -98,9 +98,9 @@ func (b *base) readManifests(name string, manifests []byte) error {
 	var deployments []appsv1.Deployment
 	var services []*yaml.Node
 	for _, document := range documents {
-		object := root(document)
-		switch kind := text(object, "kind"); kind {
-		case serviceKind:
+		object := rootNode(document)
+		switch kind := scalarAt(object, "kind"); kind {
+		case spinnakerServiceKind:
 			services = append(services, object)
 		case "Deployment":
 			deployments = append(deployments, appsv1.Deployment{})
@@ -108,11 +108,11 @@ func (b *base) readManifests(name string, manifests []byte) error {
 		case secretKind:
 			var secret corev1.Secret
 			err = decodeObject(object, &secret)
-			b.data[objectRef{kind, secret.Name}] = mergeData(secret.Data, secret.StringData)
+			b.secretsAndConfigMaps[objectRef{kind, secret.Name}] = mergeData(secret.Data, secret.StringData)
 		case configMapKind:
 			var configMap corev1.ConfigMap
 			err = decodeObject(object, &configMap)
-			b.data[objectRef{kind, configMap.Name}] = mergeData(configMap.BinaryData, configMap.Data)
+			b.secretsAndConfigMaps[objectRef{kind, configMap.Name}] = mergeData(configMap.BinaryData, configMap.Data)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -120,25 +120,26 @@ func (b *base) readManifests(name string, manifests []byte) error {
 	}
 	hasBridge := func(d appsv1.Deployment) bool { return findContainer(&d, bridgeContainer) != nil }
 	switch {
-	case b.data[objectRef{configMapKind, bridgeConfigMap}] != nil || slices.ContainsFunc(deployments, hasBridge):
+	case b.secretsAndConfigMaps[objectRef{configMapKind, bridgeConfigMap}] != nil ||
+		slices.ContainsFunc(deployments, hasBridge):
 		return fmt.Errorf("%s already includes Fairlead; remove the Fairlead component from it, because the output "+
 			"directory adds its own", name)
 	case len(services) > 1:
 		return fmt.Errorf("%s contains several SpinnakerServices; specify a base with only one", name)
 	case len(services) == 1:
-		b.platform, b.namespace = Operator, text(services[0], "metadata", "namespace")
+		b.platform, b.namespace = Operator, scalarAt(services[0], "metadata", "namespace")
 		b.hal, err = readSpinnakerService(services[0])
 		return err
-	case b.file != nil:
-		return fmt.Errorf("%s contains no SpinnakerService; %s", name, baseFix)
+	case b.spinnakerServiceYAML != nil:
+		return fmt.Errorf("%s contains no SpinnakerService; %s", name, baseFlagHint)
 	}
 	if b.spinnaker, err = findSpinnaker(deployments, name); err != nil {
 		return err
 	}
 	if b.spinnaker == nil {
-		return fmt.Errorf("%s contains no Clouddriver Deployment and no SpinnakerService; %s", name, baseFix)
+		return fmt.Errorf("%s contains no Clouddriver Deployment and no SpinnakerService; %s", name, baseFlagHint)
 	}
-	b.platform, b.namespace = Kustomize, b.spinnaker.primary().Namespace
+	b.platform, b.namespace = Kustomize, b.spinnaker.primaryClouddriver().Namespace
 	return nil
 }
 
@@ -146,18 +147,18 @@ func decodeObject(object *yaml.Node, into any) error {
 	content, err := yaml.Marshal(object)
 	if err = cmp.Or(err, kubernetesyaml.Unmarshal(content, into)); err != nil {
 		// The decoder's message is omitted, because it may quote a Secret.
-		return fmt.Errorf(`%s %s is invalid; check it with "kubectl apply --dry-run=server"`, text(object, "kind"),
-			text(object, "metadata", "name"))
+		return fmt.Errorf(`%s %s is invalid; check it with "kubectl apply --dry-run=server"`, scalarAt(object, "kind"),
+			scalarAt(object, "metadata", "name"))
 	}
 	return nil
 }
 
 // kustomizeName returns the name by which an outer kustomization refers to a Secret. Kustomize appends a hash of the
 // content to a generated Secret and to every reference, so a reference without the hash follows later changes.
-func (b *base) kustomizeName(secret string) string {
+func (b *baseConfig) kustomizeName(secret string) string {
 	const hashLength, hashAlphabet = 10, "2456789bcdfghkmt"
 	i := strings.LastIndex(secret, "-")
-	if b.platform == Kustomize && b.data[objectRef{secretKind, secret}] != nil && i > 0 &&
+	if b.platform == Kustomize && b.secretsAndConfigMaps[objectRef{secretKind, secret}] != nil && i > 0 &&
 		len(secret[i+1:]) == hashLength && strings.Trim(secret[i+1:], hashAlphabet) == "" {
 		return secret[:i]
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 // build returns the output of "kubectl kustomize" for a directory.
-func build(directory string) ([]byte, error) {
+func kustomizeBuild(directory string) ([]byte, error) {
 	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(
-		quietFileSystem{filesys.MakeFsOnDisk()}, directory)
+		commonLabelsRewriter{filesys.MakeFsOnDisk()}, directory)
 	if err != nil {
 		return nil, err
 	}
@@ -22,9 +22,9 @@ func build(directory string) ([]byte, error) {
 
 // quietFileSystem presents the deprecated commonLabels field as the equivalent entry of labels. Releases of
 // spinnaker-kustomize use the field for each service, and kustomize writes a warning to standard error every time.
-type quietFileSystem struct{ filesys.FileSystem }
+type commonLabelsRewriter struct{ filesys.FileSystem }
 
-func (f quietFileSystem) ReadFile(path string) ([]byte, error) {
+func (f commonLabelsRewriter) ReadFile(path string) ([]byte, error) {
 	content, err := f.FileSystem.ReadFile(path)
 	if err != nil || !slices.Contains(konfig.RecognizedKustomizationFileNames(), filepath.Base(path)) {
 		return content, err

@@ -22,26 +22,26 @@ import (
 // requestTimeout limits each request to the API server.
 const requestTimeout = 20 * time.Second
 
-const offlineFix = "or pass --offline to use flags and defaults instead"
+const offlineHint = "or pass --offline to use flags and defaults instead"
 
 // cluster reads from the API server. It sends only GET requests.
-type cluster struct {
-	client  *rest.RESTClient
-	context string
+type clusterReader struct {
+	client      *rest.RESTClient
+	contextName string
 }
 
-func newCluster(selected *discovery.Cluster) (*cluster, error) {
+func newClusterReader(selected *discovery.Cluster) (*clusterReader, error) {
 	config := dynamic.ConfigFor(selected.Config)
 	config.Timeout, config.AcceptContentTypes, config.QPS = requestTimeout, "application/json", -1
 	client, err := rest.UnversionedRESTClientFor(config)
 	if err != nil {
-		return nil, invalidf("cannot use context %q: %v; fix the kubeconfig, %s", selected.Context, err, offlineFix)
+		return nil, invalidf("cannot use context %q: %v; fix the kubeconfig, %s", selected.Context, err, offlineHint)
 	}
-	return &cluster{client: client, context: selected.Context}, nil
+	return &clusterReader{client: client, contextName: selected.Context}, nil
 }
 
 // read decodes a response, and reports whether the resource exists. action describes the request in RBAC terms.
-func (c *cluster) read(ctx context.Context, request *rest.Request, action string, into any) (bool, error) {
+func (c *clusterReader) read(ctx context.Context, request *rest.Request, action string, into any) (bool, error) {
 	result := request.MaxRetries(0).Do(ctx)
 	var status apierrors.APIStatus
 	switch err := result.Error(); {
@@ -51,36 +51,36 @@ func (c *cluster) read(ctx context.Context, request *rest.Request, action string
 		return false, nil
 	case apierrors.IsForbidden(err):
 		return false, errorf(Denied, "context %q is not allowed to %s; ask for permission to list deployments and to get "+
-			"configmaps, secrets, and services in Spinnaker's namespace, %s", c.context, action, offlineFix)
+			"configmaps, secrets, and services in Spinnaker's namespace, %s", c.contextName, action, offlineHint)
 	case errors.As(err, &status) && status.Status().Code == http.StatusUnauthorized:
 		return false, errorf(Denied, "the API server rejected the credentials of context %q; log in again, %s",
-			c.context, offlineFix)
+			c.contextName, offlineHint)
 	case err != nil:
 		return false, errorf(Unreachable, "cannot %s with context %q: %v; check the connection, select another "+
-			"cluster with --context, %s", action, c.context, err, offlineFix)
+			"cluster with --context, %s", action, c.contextName, err, offlineHint)
 	}
 	body, err := result.Raw()
 	if err != nil || json.Unmarshal(body, into) != nil {
 		return false, errorf(Unreachable, "cannot %s with context %q: the response is not from a Kubernetes API server; "+
-			"check the server address in the kubeconfig", action, c.context)
+			"check the server address in the kubeconfig", action, c.contextName)
 	}
 	return true, nil
 }
 
 // get reads a resource of the core API group.
-func (c *cluster) get(ctx context.Context, namespace, resource, name string, into any) (bool, error) {
+func (c *clusterReader) get(ctx context.Context, namespace, resource, name string, into any) (bool, error) {
 	return c.read(ctx, c.client.Get().AbsPath("/api/v1").Namespace(namespace).Resource(resource).Name(name),
 		fmt.Sprintf("get %s/%s in namespace %q", resource, name, namespace), into)
 }
 
 // deployments lists the Deployments in a namespace, or the Clouddriver Deployments in all namespaces if it is empty.
-func (c *cluster) deployments(ctx context.Context, namespace string) ([]appsv1.Deployment, error) {
+func (c *clusterReader) listDeployments(ctx context.Context, namespace string) ([]appsv1.Deployment, error) {
 	request := c.client.Get().AbsPath(path.Join("/apis/apps/v1/namespaces", namespace, "deployments"))
 	action := fmt.Sprintf("list deployments in namespace %q", namespace)
 	if namespace == "" {
 		action = "list deployments in all namespaces"
 		request = c.client.Get().AbsPath("/apis/apps/v1/deployments").Param("labelSelector",
-			nameLabel+" in (clouddriver,"+strings.Join(splitServices(), ",")+")")
+			nameLabel+" in (clouddriver,"+strings.Join(splitClouddriverServices(), ",")+")")
 	}
 	var list appsv1.DeploymentList
 	_, err := c.read(ctx, request, action, &list)
@@ -88,12 +88,12 @@ func (c *cluster) deployments(ctx context.Context, namespace string) ([]appsv1.D
 }
 
 // isOpenShift reports whether the cluster has security context constraints, which assign user and group IDs to pods.
-func (c *cluster) isOpenShift(ctx context.Context) (bool, error) {
+func (c *clusterReader) isOpenShift(ctx context.Context) (bool, error) {
 	return c.read(ctx, c.client.Get().AbsPath("/apis/security.openshift.io/v1"), "discover API groups", &struct{}{})
 }
 
 // data returns the keys and values of a Secret or ConfigMap, or nil if it does not exist.
-func (c *cluster) data(ctx context.Context, namespace string, ref objectRef) (map[string][]byte, error) {
+func (c *clusterReader) getData(ctx context.Context, namespace string, ref objectRef) (map[string][]byte, error) {
 	if ref.kind == secretKind {
 		var secret corev1.Secret
 		if found, err := c.get(ctx, namespace, "secrets", ref.name, &secret); !found {

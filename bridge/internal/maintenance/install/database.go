@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	dsnFormat   = "USER@tcp(HOST:3306)/DATABASE"
-	passwordFix = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
-	sqlGuide    = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
+	dsnFormat         = "USER@tcp(HOST:3306)/DATABASE"
+	passwordFlagsHint = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
+	sqlGuideURL       = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
 
 	// databaseSecret holds the password and the CA unless they are in an existing Secret. It is separate from
 	// keySecret, so that changing the password never touches the key.
@@ -23,18 +23,18 @@ const (
 )
 
 // database is how bridges connect to Clouddriver's database.
-type database struct {
+type databaseSettings struct {
 	dsn, tableNamespace string
 	// password and ca are nil if the connection has none.
-	password, ca *secretKey
+	password, ca *secretKeyRef
 	// generated is the content of databaseSecret.
-	generated map[string][]byte
+	generatedSecretData map[string][]byte
 }
 
 // store adds a value to databaseSecret and returns a reference to it.
-func (d *database) store(key string, value []byte) *secretKey {
-	d.generated[key] = value
-	return &secretKey{databaseSecret, key}
+func (d *databaseSettings) addToGeneratedSecret(key string, value []byte) *secretKeyRef {
+	d.generatedSecretData[key] = value
+	return &secretKeyRef{databaseSecret, key}
 }
 
 // secretDirectory returns the directory at which containers mount a Secret.
@@ -45,10 +45,10 @@ func secretDirectory(secret string) string {
 	return path.Join("/etc/fairlead-secrets", secret)
 }
 
-func (s secretKey) file() string { return path.Join(secretDirectory(s.secret), s.key) }
+func (s secretKeyRef) file() string { return path.Join(secretDirectory(s.secret), s.key) }
 
 func (p *plan) resolveDatabase() error {
-	p.database.generated = map[string][]byte{}
+	p.database.generatedSecretData = map[string][]byte{}
 	if err := p.checkCache(); err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func (p *plan) resolveDatabase() error {
 			return err
 		}
 	}
-	if p.config != nil {
-		if namespace := p.config.get("sql.table-namespace"); namespace.text != "" {
+	if p.clouddriverConfig != nil {
+		if namespace := p.clouddriverConfig.get("sql.table-namespace"); namespace.text != "" {
 			p.database.tableNamespace = namespace.text
 			p.recordSetting("Table namespace", namespace.text, namespace.origin)
 		}
@@ -68,7 +68,7 @@ func (p *plan) resolveDatabase() error {
 
 // checkCache rejects a Clouddriver whose cache bridges cannot write to.
 func (p *plan) checkCache() error {
-	c := p.config
+	c := p.clouddriverConfig
 	if c == nil {
 		return nil
 	}
@@ -76,9 +76,9 @@ func (p *plan) checkCache() error {
 		if c.err != nil {
 			return c.err
 		}
-		if len(c.keys("spring.cloud.config")) == 0 {
+		if len(c.keysWithPrefix("spring.cloud.config")) == 0 {
 			return fmt.Errorf("the Clouddriver in %s keeps its cache in Redis (sql.enabled and sql.cache.enabled are not "+
-				"both true), but Fairlead requires MySQL or MariaDB; move the cache first: %s", p.configSource, sqlGuide)
+				"both true), but Fairlead requires MySQL or MariaDB; move the cache first: %s", p.configSource, sqlGuideURL)
 		}
 		if p.DatabaseDSN == "" {
 			return invalidf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
@@ -86,18 +86,18 @@ func (p *plan) checkCache() error {
 		}
 	}
 	// The URL may be unresolvable. That is an error only if resolveDSN needs it.
-	if url := c.probe().get(c.defaultPool() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
+	if url := c.ignoringErrors().get(c.defaultPoolPrefix() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
 		return fmt.Errorf("the Clouddriver in %s uses PostgreSQL (%s), but Fairlead requires MySQL or MariaDB; "+
-			"move the cache first: %s", p.configSource, url.origin, sqlGuide)
+			"move the cache first: %s", p.configSource, url.origin, sqlGuideURL)
 	}
 	return nil
 }
 
 // defaultPool returns the prefix of the settings of the connection pool that Clouddriver's cache uses.
-func (c *springConfig) defaultPool() string {
+func (c *springConfig) defaultPoolPrefix() string {
 	const pools = "sql.connectionPools."
-	for _, key := range c.keys(pools) {
-		name, ok := strings.CutSuffix(strings.TrimPrefix(key, foldKey(pools)), "default")
+	for _, key := range c.keysWithPrefix(pools) {
+		name, ok := strings.CutSuffix(strings.TrimPrefix(key, normalizeKey(pools)), "default")
 		if ok && c.isTrue(key) {
 			return pools + name
 		}
@@ -110,11 +110,11 @@ func (c *springConfig) defaultPool() string {
 
 // userPrefix returns the settings prefix of the database user for bridges. Bridges create tables, so they prefer
 // the user that runs Clouddriver's migrations.
-func (c *springConfig) userPrefix() string {
+func (c *springConfig) databaseUserPrefix() string {
 	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {
 		return "sql.migration"
 	}
-	return c.defaultPool()
+	return c.defaultPoolPrefix()
 }
 
 func (p *plan) resolveDSN() error {
@@ -123,21 +123,22 @@ func (p *plan) resolveDSN() error {
 	case p.DatabaseDSN != "":
 		d.dsn = p.DatabaseDSN
 		p.recordSetting("Database", d.dsn, "--database-dsn")
-	case p.previous.dsn() != "":
-		d.dsn = p.previous.dsn()
-		p.recordSetting("Database", d.dsn, previousSource)
-		if url, err := parseJDBC(p.config.probe().get(p.config.userPrefix() + ".jdbcUrl").text); err == nil &&
+	case p.previousBridge.dsn() != "":
+		d.dsn = p.previousBridge.dsn()
+		p.recordSetting("Database", d.dsn, previousBridgeSource)
+		if url, err := parseJDBC(p.clouddriverConfig.ignoringErrors().get(p.clouddriverConfig.databaseUserPrefix() +
+			".jdbcUrl").text); err == nil &&
 			!strings.Contains(d.dsn, "("+url.address+")/"+url.database) {
 			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
 				"--database-dsn.", url.address, url.database)
 		}
-	case p.config != nil:
-		account := p.config.userPrefix()
-		text, user := p.config.get(account+".jdbcUrl"), p.config.get(account+".user")
+	case p.clouddriverConfig != nil:
+		account := p.clouddriverConfig.databaseUserPrefix()
+		text, user := p.clouddriverConfig.get(account+".jdbcUrl"), p.clouddriverConfig.get(account+".user")
 		url, err := parseJDBC(text.text)
 		switch {
-		case p.config.err != nil:
-			return fmt.Errorf("%w; pass --database-dsn %s", p.config.err, dsnFormat)
+		case p.clouddriverConfig.err != nil:
+			return fmt.Errorf("%w; pass --database-dsn %s", p.clouddriverConfig.err, dsnFormat)
 		case text.text == "":
 			return invalidf("cannot detect the database: %s.jdbcUrl is not set in %s; pass --database-dsn %s", account,
 				p.configSource, dsnFormat)
@@ -175,36 +176,37 @@ func (p *plan) resolvePassword() (err error) {
 	switch {
 	case p.DatabasePasswordFile != "":
 		password, err := readPasswordFile(p.DatabasePasswordFile)
-		d.password = d.store(passwordKey, password)
+		d.password = d.addToGeneratedSecret(passwordKey, password)
 		p.recordSetting(setting, "copied to Secret "+databaseSecret, "--database-password-file")
 		return err
 	case p.DatabasePasswordSecret != "":
 		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
 		d.password, err = p.useSecret(setting, ref, "--database-password-secret")
-	case p.previous.file(passwordVariable) != nil && userOf(p.previous.dsn()) == userOf(d.dsn):
-		ref := *p.previous.file(passwordVariable)
+	case p.previousBridge.secretKeyForFileVariable(passwordVariable) != nil &&
+		userOf(p.previousBridge.dsn()) == userOf(d.dsn):
+		ref := *p.previousBridge.secretKeyForFileVariable(passwordVariable)
 		// An earlier run copied the password. Clouddriver's configuration has the current one, if it can be read.
 		if ref.secret == databaseSecret {
 			if current, err := p.clouddriverPassword(); err == nil && (current.text != "" || current.secret != nil) {
 				return p.usePassword(setting, current)
 			}
 		}
-		d.password, err = p.useSecret(setting, ref, previousSource)
-	case p.config != nil:
+		d.password, err = p.useSecret(setting, ref, previousBridgeSource)
+	case p.clouddriverConfig != nil:
 		password, err := p.clouddriverPassword()
 		if err != nil {
 			return err
 		}
 		return p.usePassword(setting, password)
 	default:
-		d.password = &secretKey{databaseSecret, passwordKey}
+		d.password = &secretKeyRef{databaseSecret, passwordKey}
 		if p.DatabaseCAFile != "" {
 			return invalidf("--database-ca-file: the password must be known too, because both go into Secret %s; %s",
-				databaseSecret, passwordFix)
+				databaseSecret, passwordFlagsHint)
 		}
 		p.recordDefault(setting, d.password.String(), "--database-password-file")
 		p.prerequisites = append(p.prerequisites, Step{"Store the database password, unless the Secret exists",
-			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectl(true),
+			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectlCommand(true),
 				databaseSecret, passwordKey)}})
 	}
 	return err
@@ -216,11 +218,12 @@ func userOf(dsn string) string {
 }
 
 // clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
-func (p *plan) clouddriverPassword() (property, error) {
+func (p *plan) clouddriverPassword() (springProperty, error) {
 	user := userOf(p.database.dsn)
-	for _, account := range []string{p.config.userPrefix(), p.config.defaultPool()} {
+	for _, account := range []string{p.clouddriverConfig.databaseUserPrefix(),
+		p.clouddriverConfig.defaultPoolPrefix()} {
 		// The URL may be unresolvable if the user passed a DSN.
-		c := p.config.probe()
+		c := p.clouddriverConfig.ignoringErrors()
 		url, err := parseJDBC(c.get(account + ".jdbcUrl").text)
 		if err != nil {
 			url = &jdbcURL{}
@@ -228,33 +231,33 @@ func (p *plan) clouddriverPassword() (property, error) {
 		if cmp.Or(c.get(account+".user").text, url.parameters.Get("user")) != user {
 			continue
 		}
-		c = p.config.probe()
-		password := c.reference(account + ".password")
+		c = p.clouddriverConfig.ignoringErrors()
+		password := c.getWithoutReadingSecret(account + ".password")
 		switch {
 		case c.err != nil:
-			return property{}, fmt.Errorf("%w; %s", c.err, passwordFix)
+			return springProperty{}, fmt.Errorf("%w; %s", c.err, passwordFlagsHint)
 		case isEncrypted(password.text):
-			return property{}, invalidf("cannot read the database password: %s.password in %s is in one of Spinnaker's "+
-				"secret engines; %s", account, password.origin, passwordFix)
+			return springProperty{}, invalidf("cannot read the database password: %s.password in %s is in one of Spinnaker's "+
+				"secret engines; %s", account, password.origin, passwordFlagsHint)
 		case password.text == "" && password.secret == nil:
-			return property{text: url.parameters.Get("password"), origin: account + ".jdbcUrl"}, nil
+			return springProperty{text: url.parameters.Get("password"), origin: account + ".jdbcUrl"}, nil
 		}
 		return password, nil
 	}
-	return property{}, invalidf("cannot detect the password of database user %q, because Clouddriver does not connect "+
-		"as that user; %s", user, passwordFix)
+	return springProperty{}, invalidf("cannot detect the password of database user %q, because Clouddriver does not connect "+
+		"as that user; %s", user, passwordFlagsHint)
 }
 
 // usePassword refers to the Secret that holds a password, or copies a literal password to databaseSecret.
-func (p *plan) usePassword(setting string, password property) (err error) {
+func (p *plan) usePassword(setting string, password springProperty) (err error) {
 	switch {
 	case password.secret != nil:
 		p.database.password, err = p.useSecret(setting, *password.secret, password.origin)
 	case password.text == "":
 		p.recordSetting(setting, "none", "Clouddriver's configuration")
-		p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFix)
+		p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFlagsHint)
 	default:
-		p.database.password = p.database.store(passwordKey, []byte(password.text))
+		p.database.password = p.database.addToGeneratedSecret(passwordKey, []byte(password.text))
 		p.recordSetting(setting, "copied to Secret "+databaseSecret, password.origin)
 	}
 	return err
@@ -265,19 +268,19 @@ func (p *plan) resolveCA() (err error) {
 	d := &p.database
 	switch {
 	case p.DatabaseCAFile != "":
-		if d.password != nil && d.password.secret == databaseSecret && d.generated[d.password.key] == nil {
+		if d.password != nil && d.password.secret == databaseSecret && d.generatedSecretData[d.password.key] == nil {
 			return invalidf("--database-ca-file: would overwrite Secret %s, which holds the password; use "+
 				"--database-password-file or --database-ca-secret", databaseSecret)
 		}
 		bundle, err := readCAFile(p.DatabaseCAFile)
-		d.ca = d.store(caKey, bundle)
+		d.ca = d.addToGeneratedSecret(caKey, bundle)
 		p.recordSetting(setting, "copied to Secret "+databaseSecret, "--database-ca-file")
 		return err
 	case p.DatabaseCASecret != "":
 		ref, _ := parseSecretKey(p.DatabaseCASecret)
 		d.ca, err = p.useSecret(setting, ref, "--database-ca-secret")
-	case p.previous.file(caVariable) != nil:
-		d.ca, err = p.useSecret(setting, *p.previous.file(caVariable), previousSource)
+	case p.previousBridge.secretKeyForFileVariable(caVariable) != nil:
+		d.ca, err = p.useSecret(setting, *p.previousBridge.secretKeyForFileVariable(caVariable), previousBridgeSource)
 	case strings.Contains(d.dsn, "tls=true"):
 		p.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
 			"Amazon RDS, pass --database-ca-file.")
@@ -286,12 +289,12 @@ func (p *plan) resolveCA() (err error) {
 }
 
 // useSecret refers to an existing Secret, and checks that the Secret has the key if a cluster is available.
-func (p *plan) useSecret(setting string, ref secretKey, source string) (*secretKey, error) {
+func (p *plan) useSecret(setting string, ref secretKeyRef, source string) (*secretKeyRef, error) {
 	if ref.secret == keySecret && !p.key.exists {
 		return nil, invalidf("%s: Secret %s would contain only the new encryption key; use another Secret, or pass "+
 			"--existing-key if you created it", source, keySecret)
 	}
-	data, err := p.read(objectRef{secretKind, ref.secret})
+	data, err := p.readData(objectRef{secretKind, ref.secret})
 	value, ok := data[ref.key]
 	switch {
 	case hasReason(err, Denied) && strings.HasPrefix(source, "--"):
@@ -303,7 +306,7 @@ func (p *plan) useSecret(setting string, ref secretKey, source string) (*secretK
 			"another Secret with the --database flags", ref, source, p.namespace)
 	case ok && ref.secret == databaseSecret:
 		// An earlier run generated the Secret. It must stay in the output, or a prune would delete it.
-		p.database.store(ref.key, value)
+		p.database.addToGeneratedSecret(ref.key, value)
 	}
 	p.recordSetting(setting, ref.String(), source)
 	return &ref, nil
@@ -318,7 +321,7 @@ func (p *plan) checkDatabaseHost() error {
 	host, _, _ := net.SplitHostPort(dsn.Addr)
 	switch {
 	case host != "localhost" && !net.ParseIP(host).IsLoopback():
-	case p.standalone && p.DatabaseDSN == "" && p.previous.dsn() == "":
+	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
 		return invalidf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
 			"--database-dsn with an address that other pods can reach", dsn.Addr)
 	default:

@@ -17,19 +17,19 @@ import (
 )
 
 // file is one file of the output.
-type file struct {
+type outputFile struct {
 	// documents are encoded when the file is written. If there are none, the file consists of raw.
 	documents []*yaml.Node
 	raw       []byte
 	// private files may contain secrets. They get mode 0600 and an entry in .gitignore.
-	private bool
+	isSensitive bool
 	// compactLists selects the indentation that Halyard writes, which keeps the diff of its config file small.
 	compactLists bool
 }
 
-func (f *file) root() *yaml.Node { return root(f.documents[0]) }
+func (f *outputFile) root() *yaml.Node { return rootNode(f.documents[0]) }
 
-func (f *file) content() ([]byte, error) {
+func (f *outputFile) content() ([]byte, error) {
 	if len(f.documents) == 0 {
 		return f.raw, nil
 	}
@@ -37,11 +37,11 @@ func (f *file) content() ([]byte, error) {
 }
 
 // fileSet is the output, by slash-separated path.
-type fileSet map[string]*file
+type fileSet map[string]*outputFile
 
 func (s fileSet) names() []string { return slices.Sorted(maps.Keys(s)) }
 
-func (s fileSet) mentions(text string) bool {
+func (s fileSet) containsText(text string) bool {
 	return slices.ContainsFunc(s.names(), func(name string) bool {
 		content, err := s[name].content()
 		return err == nil && bytes.Contains(content, []byte(text))
@@ -49,7 +49,7 @@ func (s fileSet) mentions(text string) bool {
 }
 
 // manualStep matches the comments that tell readers of the checked-in files what to edit or copy by hand.
-var manualStep = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges .*, copy to |Merge these settings |` +
+var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges .*, copy to |Merge these settings |` +
 	`Uncomment if the fairlead-keys|.*FAIRLEAD_DATABASE_CA_FILE|imagePullSecrets:|Releases of spinnaker-kustomize|` +
 	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +
 	`For agents in other clusters, set type|.fairlead agent join. uses the first name|On OpenShift, which assigns).*\n|` +
@@ -57,40 +57,40 @@ var manualStep = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges
 	` Created by operator/bridge-config\.yml\.`)
 
 // load parses an embedded file, with the registry and the version filled in.
-func (p *plan) load(from fs.FS, name string) (*file, error) {
+func (p *plan) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
 	content, err := fs.ReadFile(from, name)
 	if err != nil {
 		return nil, err
 	}
 	stamped := release.Stamp(string(content), p.Registry)
 	if path.Ext(name) == ".json" || path.Base(name) == "rules.yml" || path.Base(name) == bridgeConfigFile {
-		return &file{raw: []byte(stamped)}, nil
+		return &outputFile{raw: []byte(stamped)}, nil
 	}
-	documents, err := parseYAML([]byte(manualStep.ReplaceAllString(stamped, "")))
+	documents, err := parseYAML([]byte(manualStepCommentPattern.ReplaceAllString(stamped, "")))
 	if err != nil {
 		return nil, fmt.Errorf("embedded file %s: %w", name, err)
 	}
-	return &file{documents: documents}, nil
+	return &outputFile{documents: documents}, nil
 }
 
 // add copies an embedded file or directory to a path in the output.
-func (p *plan) add(files fileSet, target string, from fs.FS, source string) error {
+func (p *plan) addEmbeddedFiles(files fileSet, target string, from fs.FS, source string) error {
 	return fs.WalkDir(from, source, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			below := strings.TrimPrefix(strings.TrimPrefix(name, source), "/")
-			files[path.Join(target, below)], err = p.load(from, name)
+			files[path.Join(target, below)], err = p.loadEmbeddedFile(from, name)
 		}
 		return err
 	})
 }
 
 // editEmbedded edits the YAML document that a string holds, such as a patch in a kustomization or a ConfigMap.
-func editEmbedded(n *yaml.Node, edit func(*yaml.Node)) error {
+func editYAMLString(n *yaml.Node, edit func(*yaml.Node)) error {
 	documents, err := parseYAML([]byte(n.Value))
 	if err != nil || len(documents) != 1 {
 		return fmt.Errorf("embedded patch on line %d: %w", n.Line, cmp.Or(err, fs.ErrInvalid))
 	}
-	edit(root(documents[0]))
+	edit(rootNode(documents[0]))
 	content, err := encodeYAML(documents, false)
 	n.Value = string(content)
 	return err

@@ -82,7 +82,7 @@ func toYAML(t *testing.T, value any) string {
 
 func buildObjects(t *testing.T, directory string) objectSet {
 	t.Helper()
-	manifests, err := build(directory)
+	manifests, err := kustomizeBuild(directory)
 	must.NoError(t, err)
 	return parseObjects(t, string(manifests))
 }
@@ -184,7 +184,7 @@ func (f fakeCluster) respond(r *http.Request) (int, any) {
 func writeTree(t *testing.T, directory string, files map[string]string) string {
 	t.Helper()
 	for name, content := range files {
-		must.NoError(t, (&file{raw: []byte(content)}).write(filepath.Join(directory, name)))
+		must.NoError(t, (&outputFile{raw: []byte(content)}).write(filepath.Join(directory, name)))
 	}
 	return directory
 }
@@ -294,9 +294,9 @@ func bridgeOf(t *testing.T, objects objectSet, deployment string) (*appsv1.Deplo
 // mountedFile returns the content of the file that a variable of a container names.
 func mountedFile(t *testing.T, objects objectSet, d *appsv1.Deployment, c *corev1.Container, name string) string {
 	t.Helper()
-	ref := mountedSecretKey(d, c, variable(c, name))
+	ref := mountedSecretKey(d, c, literalEnvValue(c, name))
 	if ref == nil {
-		t.Fatalf("no Secret is mounted at %s=%q", name, variable(c, name))
+		t.Fatalf("no Secret is mounted at %s=%q", name, literalEnvValue(c, name))
 	}
 	return string(decode[corev1.Secret](t, objects, "Secret", ref.secret).Data[ref.key])
 }

@@ -21,18 +21,18 @@ type halConfig struct {
 	// profiles are the user's profiles, by file name.
 	profiles map[string]profileFile
 	// settings are the documents in service-settings, by service.
-	settings map[string]*yaml.Node
+	serviceSettings map[string]*yaml.Node
 }
 
 func (h *halConfig) environment() *yaml.Node { return child(h.deployment, "deploymentEnvironment") }
 
 func (h *halConfig) isSplit() bool {
-	return text(h.environment(), "haServices", "clouddriver", "enabled") == "true"
+	return scalarAt(h.environment(), "haServices", "clouddriver", "enabled") == "true"
 }
 
 // hasPlugin reports whether the configuration already has Fairlead's init container.
 func (h *halConfig) hasPlugin() bool {
-	for _, containers := range entries(child(h.environment(), "initContainers")) {
+	for _, containers := range mappingEntries(child(h.environment(), "initContainers")) {
 		if findItem(containers, pluginContainer) != nil {
 			return true
 		}
@@ -45,20 +45,20 @@ func (h *halConfig) services() []string {
 	if !h.isSplit() {
 		return []string{"clouddriver"}
 	}
-	if text(h.environment(), "haServices", "clouddriver", "disableClouddriverRoDeck") == "true" {
-		return splitServices()[:3]
+	if scalarAt(h.environment(), "haServices", "clouddriver", "disableClouddriverRoDeck") == "true" {
+		return splitClouddriverServices()[:3]
 	}
-	return splitServices()
+	return splitClouddriverServices()
 }
 
 // springConfig returns the configuration of the Clouddriver that agents connect to, without the generated profiles.
 func (h *halConfig) springConfig(read dataReader) (*springConfig, error) {
-	env := map[string]property{}
+	env := map[string]springProperty{}
 	if h.isSplit() {
-		env["SPRING_PROFILES_ACTIVE"] = property{text: "rw,local,rw-local"}
+		env["SPRING_PROFILES_ACTIVE"] = springProperty{text: "rw,local,rw-local"}
 	}
-	for name, value := range entries(child(root(h.settings[h.services()[0]]), "env")) {
-		env[name] = property{text: value.Value, origin: "variable " + name}
+	for name, value := range mappingEntries(child(rootNode(h.serviceSettings[h.services()[0]]), "env")) {
+		env[name] = springProperty{text: value.Value, origin: "variable " + name}
 	}
 	return newSpringConfig(h.profiles, env, read)
 }
@@ -69,11 +69,11 @@ func readHalyardDirectory(directory string) (*halConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &halConfig{document: document, name: cmp.Or(text(root(document), "currentDeployment"), "default"),
-		profiles: map[string]profileFile{}, settings: map[string]*yaml.Node{}}
-	h.deployment = findItem(child(root(document), "deploymentConfigurations"), h.name)
+	h := &halConfig{document: document, name: cmp.Or(scalarAt(rootNode(document), "currentDeployment"), "default"),
+		profiles: map[string]profileFile{}, serviceSettings: map[string]*yaml.Node{}}
+	h.deployment = findItem(child(rootNode(document), "deploymentConfigurations"), h.name)
 	if h.deployment == nil || !filepath.IsLocal(h.name) {
-		return nil, fmt.Errorf("%s has no deployment %q in deploymentConfigurations; %s", file, h.name, baseFix)
+		return nil, fmt.Errorf("%s has no deployment %q in deploymentConfigurations; %s", file, h.name, baseFlagHint)
 	}
 	profiles := filepath.Join(directory, h.name, "profiles")
 	found, err := os.ReadDir(profiles)
@@ -91,9 +91,9 @@ func readHalyardDirectory(directory string) (*halConfig, error) {
 			h.profiles[name] = profileFile{content, h.name + "/profiles/" + name}
 		}
 	}
-	for _, service := range append(splitServices(), "clouddriver") {
+	for _, service := range append(splitClouddriverServices(), "clouddriver") {
 		if file := filepath.Join(directory, h.name, "service-settings", service+".yml"); isFile(file) {
-			if h.settings[service], err = readUserDocument(file); err != nil {
+			if h.serviceSettings[service], err = readUserDocument(file); err != nil {
 				return nil, err
 			}
 		}
@@ -123,21 +123,21 @@ func readUserDocument(file string) (*yaml.Node, error) {
 func readSpinnakerService(service *yaml.Node) (*halConfig, error) {
 	config := child(service, "spec", "spinnakerConfig")
 	h := &halConfig{deployment: child(config, "config"), profiles: map[string]profileFile{},
-		settings: map[string]*yaml.Node{}}
-	for name, file := range entries(child(config, "files")) {
+		serviceSettings: map[string]*yaml.Node{}}
+	for name, file := range mappingEntries(child(config, "files")) {
 		if profile, ok := strings.CutPrefix(name, "profiles__"); ok {
 			h.profiles[profile] = profileFile{[]byte(file.Value), "file " + name + " of the SpinnakerService"}
 		}
 	}
-	for name, profile := range entries(child(config, "profiles")) {
-		content, err := yaml.Marshal(clone(profile))
+	for name, profile := range mappingEntries(child(config, "profiles")) {
+		content, err := yaml.Marshal(cloneNode(profile))
 		if err != nil {
 			return nil, err
 		}
 		h.profiles[name+"-local.yml"] = profileFile{content, "profile " + name + " of the SpinnakerService"}
 	}
-	for name, settings := range entries(child(config, "service-settings")) {
-		h.settings[name] = settings
+	for name, settings := range mappingEntries(child(config, "service-settings")) {
+		h.serviceSettings[name] = settings
 	}
 	return h, nil
 }

@@ -15,20 +15,21 @@ import (
 )
 
 // halyardFragment holds the settings for ~/.hal/config if there is no base to merge them into.
-const halyardFragment = halyardDir + "/deployment-environment.yml"
+const halyardFragmentFile = halyardDir + "/deployment-environment.yml"
 
 // renderHalyard generates a kustomization with the resources that Halyard does not create, and a directory with the
 // layout of ~/.hal. With a base, the files in that directory are merged copies of the user's files.
 func (p *plan) renderHalyard(files fileSet) error {
 	source := fileSet{}
-	if err := p.add(source, "", halyard.Files, "."); err != nil {
+	if err := p.addEmbeddedFiles(source, "", halyard.Files, "."); err != nil {
 		return err
 	}
 	profile, config := source["clouddriver-local.yml"], source["config.yml"]
 	if err := p.addHalyardResources(files, profile.root()); err != nil {
 		return err
 	}
-	set(ensure(profile.root(), "spinnaker", "extensibility"), "plugins-root-path", scalar(p.pluginsDirectory()))
+	setKey(ensureMapping(profile.root(), "spinnaker", "extensibility"), "plugins-root-path",
+		scalarNode(p.pluginsDirectory()))
 	p.keepLargerHeaderLimits(source["spinnaker-local.yml"].root())
 
 	hal := cmp.Or(p.base.hal, &halConfig{name: "default"})
@@ -41,61 +42,61 @@ func (p *plan) renderHalyard(files fileSet) error {
 		files[directory+"/profiles/"+name] = merged
 	}
 
-	target := &file{documents: []*yaml.Node{newDocument()}}
+	target := &outputFile{documents: []*yaml.Node{newDocument()}}
 	deployment := target.root()
-	files[halyardFragment] = target
+	files[halyardFragmentFile] = target
 	if p.base.hal != nil {
 		if err := checkDuplicateKeys("config", hal.document); err != nil {
 			return err
 		}
-		target.documents[0], target.private, target.compactLists = clone(hal.document), true, true
+		target.documents[0], target.isSensitive, target.compactLists = cloneNode(hal.document), true, true
 		deployment = findItem(child(target.root(), "deploymentConfigurations"), hal.name)
-		delete(files, halyardFragment)
+		delete(files, halyardFragmentFile)
 		files[halyardDir+"/config"] = target
 	}
 	settings := source["service-settings-clouddriver.yml"]
 	if p.standalone {
 		settings = source["service-settings-clouddriver-bridges.yml"]
 	}
-	for _, service := range p.services {
-		merged, pluginVolume, err := p.serviceSettings(service, hal.settings[service], settings)
+	for _, service := range p.clouddriverServices {
+		merged, pluginVolume, err := p.renderServiceSettings(service, hal.serviceSettings[service], settings)
 		if err != nil {
 			return err
 		}
-		if pluginVolume == pluginContainer && service == p.services[0] {
+		if pluginVolume == pluginContainer && service == p.clouddriverServices[0] {
 			p.warnAboutHiddenPlugins()
 		}
 		files[directory+"/service-settings/"+service+".yml"] = merged
-		p.mergeEnvironment(ensure(deployment, "deploymentEnvironment"),
-			clone(child(config.root(), "deploymentEnvironment")), service, pluginVolume)
+		p.mergeEnvironment(ensureMapping(deployment, "deploymentEnvironment"),
+			cloneNode(child(config.root(), "deploymentEnvironment")), service, pluginVolume)
 	}
 	return nil
 }
 
 func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
 	component := newKustomization("The resources that the bridge needs in addition to those that Halyard creates.")
-	files[componentDir+"/"+kustomization] = component
+	files[componentDir+"/"+kustomizationFile] = component
 	config := "files/" + bridgeConfigFile
-	if err := p.add(files, componentDir+"/"+config, operator.Files, "kustomize/"+config); err != nil {
+	if err := p.addEmbeddedFiles(files, componentDir+"/"+config, operator.Files, "kustomize/"+config); err != nil {
 		return err
 	}
-	generator := mapping("name", bridgeConfigMap)
+	generator := mappingNode("name", bridgeConfigMap)
 	p.setNamespace(generator)
-	set(generator, "files", list(config))
-	set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+	setKey(generator, "files", listNode(config))
+	setKey(ensureMapping(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	putItem(component.root(), "configMapGenerator", generator)
 	if p.standalone {
 		_, err := p.addStandaloneBridges(files, profile)
 		return err
 	}
-	if err := p.add(files, componentDir+"/service.yml", operator.Files, "service.yml"); err != nil {
+	if err := p.addEmbeddedFiles(files, componentDir+"/service.yml", operator.Files, "service.yml"); err != nil {
 		return err
 	}
 	service := files[componentDir+"/service.yml"]
 	p.editResources(service)
-	set(child(service.root(), "spec", "selector"), "cluster", scalar("spin-"+p.services[0]))
-	set(child(service.root(), "metadata", "labels"), "cluster", scalar("spin-"+p.services[0]))
-	putItem(component.root(), "resources", scalar("service.yml"))
+	setKey(child(service.root(), "spec", "selector"), "cluster", scalarNode("spin-"+p.clouddriverServices[0]))
+	setKey(child(service.root(), "metadata", "labels"), "cluster", scalarNode("spin-"+p.clouddriverServices[0]))
+	putItem(component.root(), "resources", scalarNode("service.yml"))
 	return cmp.Or(p.checkHalyardSecrets(), p.checkHalyardVariables())
 }
 
@@ -115,9 +116,10 @@ func (p *plan) checkHalyardVariables() error {
 func (p *plan) checkHalyardSecrets() error {
 	for secret := range p.databaseSecrets() {
 		mounted := p.base.hal != nil &&
-			findItem(child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "volumes"), secret) != nil
+			findItem(child(rootNode(p.base.hal.serviceSettings[p.clouddriverServices[0]]), "kubernetes", "volumes"),
+				secret) != nil
 		if p.spinnaker != nil {
-			for _, mount := range mainContainer(p.spinnaker.primary()).VolumeMounts {
+			for _, mount := range mainContainer(p.spinnaker.primaryClouddriver()).VolumeMounts {
 				mounted = mounted || mount.Name == secret
 			}
 		}
@@ -130,70 +132,71 @@ func (p *plan) checkHalyardSecrets() error {
 }
 
 // mergeProfile merges settings into the last document of the user's profile that is always active.
-func mergeProfile(theirs profileFile, ours *file) (*file, error) {
-	documents, err := parseUserYAML(theirs.origin, theirs.content)
+func mergeProfile(userConfig profileFile, generated *outputFile) (*outputFile, error) {
+	documents, err := parseUserYAML(userConfig.origin, userConfig.content)
 	if err != nil {
 		return nil, invalidf("--base: %v", err)
 	}
 	if len(documents) == 0 {
-		return ours, nil
+		return generated, nil
 	}
 	target := -1
 	for i, document := range documents {
-		if err := checkDuplicateKeys(theirs.origin, document); err != nil {
+		if err := checkDuplicateKeys(userConfig.origin, document); err != nil {
 			return nil, err
 		}
-		documents[i] = clone(document)
-		values := map[string]property{}
-		if flatten(values, "", root(documents[i]), ""); activation(values) == "" {
+		documents[i] = cloneNode(document)
+		values := map[string]springProperty{}
+		if flatten(values, "", rootNode(documents[i]), ""); activationExpression(values) == "" {
 			target = i
 		}
 	}
 	if target < 0 {
 		documents, target = slices.Insert(documents, 0, newDocument()), 0
 	}
-	removeRespelled(root(documents[target]), "", ours.root())
-	merge(root(documents[target]), ours.root())
-	return &file{documents: documents, private: true}, nil
+	removeOverriddenSettings(rootNode(documents[target]), "", generated.root())
+	mergeMappings(rootNode(documents[target]), generated.root())
+	return &outputFile{documents: documents, isSensitive: true}, nil
 }
 
 // removeRespelled removes the user's values for the settings in ours, wherever they are spelled differently, such as
 // "kubernetes.enabled: false". Otherwise the merged profile would define a setting twice.
-func removeRespelled(n *yaml.Node, prefix string, ours *yaml.Node) {
-	values := map[string]property{}
-	flatten(values, "", ours, "")
-	for key, value := range entries(n) {
+func removeOverriddenSettings(n *yaml.Node, prefix string, generated *yaml.Node) {
+	values := map[string]springProperty{}
+	flatten(values, "", generated, "")
+	for key, value := range mappingEntries(n) {
 		if value.Kind == yaml.MappingNode {
-			if removeRespelled(value, prefix+foldKey(key), ours); len(value.Content) == 0 {
+			if removeOverriddenSettings(value, prefix+normalizeKey(key), generated); len(value.Content) == 0 {
 				value.Style = yaml.FlowStyle
 			}
-		} else if _, ok := values[prefix+foldKey(key)]; ok {
-			remove(n, key)
+		} else if _, ok := values[prefix+normalizeKey(key)]; ok {
+			removeKeys(n, key)
 		}
 	}
 }
 
 // serviceSettings returns the settings of one service, and the name of the volume at the plugin directory.
-func (p *plan) serviceSettings(service string, theirs *yaml.Node, template *file) (*file, string, error) {
-	ours := &file{documents: []*yaml.Node{clone(template.documents[0])}}
-	kubernetes := child(ours.root(), "kubernetes")
-	set(findItem(child(kubernetes, "volumes"), pluginContainer), "mountPath", scalar(p.pluginsDirectory()))
+func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, template *outputFile) (*outputFile, string,
+	error) {
+	generated := &outputFile{documents: []*yaml.Node{cloneNode(template.documents[0])}}
+	kubernetes := child(generated.root(), "kubernetes")
+	setKey(findItem(child(kubernetes, "volumes"), pluginContainer), "mountPath", scalarNode(p.pluginsDirectory()))
 	if p.pullSecret != "" {
-		putItem(kubernetes, "imagePullSecrets", scalar(p.pullSecret))
+		putItem(kubernetes, "imagePullSecrets", scalarNode(p.pullSecret))
 	}
-	p.editIDs(kubernetes)
+	p.setUserAndGroupIDs(kubernetes)
 
 	// A directory can have only one volume. If the user has one for other plugins, the init container writes to it.
 	volume := pluginContainer
-	if p.spinnaker != nil && theirs == nil {
-		volume = cmp.Or(volumeAt(p.spinnaker.primary(), p.pluginsDirectory()), volume)
+	if p.spinnaker != nil && userConfig == nil {
+		volume = cmp.Or(volumeAt(p.spinnaker.primaryClouddriver(), p.pluginsDirectory()), volume)
 	}
-	for _, v := range items(child(root(theirs), "kubernetes", "volumes")) {
-		if path.Clean(text(v, "mountPath")) != p.pluginsDirectory() {
+	for _, v := range listItems(child(rootNode(userConfig), "kubernetes", "volumes")) {
+		if path.Clean(scalarAt(v, "mountPath")) != p.pluginsDirectory() {
 			continue
 		}
 		volume = itemName(v)
-		if kind := cmp.Or(text(v, "type"), "secret"); kind == "secret" || kind == "configMap" {
+		if kind := cmp.Or(scalarAt(v, "type"), "secret"); kind == "secret" || kind == "configMap" {
 			return nil, "", invalidf("--base: volume %s of %s is a read-only %s at the plugin directory %s; use an "+
 				"emptyDir that an init container fills", volume, service, kind, p.pluginsDirectory())
 		}
@@ -201,22 +204,22 @@ func (p *plan) serviceSettings(service string, theirs *yaml.Node, template *file
 	if volume != pluginContainer {
 		removeItems(kubernetes, "volumes", pluginContainer)
 	}
-	if theirs == nil {
-		return ours, volume, nil
+	if userConfig == nil {
+		return generated, volume, nil
 	}
-	if err := checkDuplicateKeys("service-settings/"+service+".yml", theirs); err != nil {
+	if err := checkDuplicateKeys("service-settings/"+service+".yml", userConfig); err != nil {
 		return nil, "", err
 	}
-	merged := &file{documents: []*yaml.Node{clone(theirs)}, private: true}
-	for field := range entries(child(merged.root(), "kubernetes", "securityContext")) {
-		remove(child(kubernetes, "securityContext"), field)
+	merged := &outputFile{documents: []*yaml.Node{cloneNode(userConfig)}, isSensitive: true}
+	for field := range mappingEntries(child(merged.root(), "kubernetes", "securityContext")) {
+		removeKeys(child(kubernetes, "securityContext"), field)
 	}
 	if security := child(merged.root(), "kubernetes", "securityContext"); p.openShift &&
 		(child(security, "runAsUser") != nil || child(security, "fsGroup") != nil) {
 		p.warn("Your service settings for %s set a user or group ID, which OpenShift's restricted-v2 constraint rejects.",
 			service)
 	}
-	merge(merged.root(), ours.root())
+	mergeMappings(merged.root(), generated.root())
 	return merged, volume, nil
 }
 
@@ -236,15 +239,15 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 		return "spin-" + service
 	}
 
-	if len(p.services) > 1 && pluginVolume != pluginContainer && key("initContainers") == "clouddriver" {
+	if len(p.clouddriverServices) > 1 && pluginVolume != pluginContainer && key("initContainers") == "clouddriver" {
 		// The other services may not have this volume, so the service gets its own copy of the shared list.
 		lists := child(environment, "initContainers")
-		set(lists, "spin-"+service, clone(child(lists, "clouddriver")))
+		setKey(lists, "spin-"+service, cloneNode(child(lists, "clouddriver")))
 	}
 	plugin := findItem(first("initContainers"), pluginContainer)
-	set(findItem(child(plugin, "volumeMounts"), pluginContainer), "name", scalar(pluginVolume))
-	p.editIDs(plugin)
-	putItem(ensure(environment, "initContainers"), key("initContainers"), plugin)
+	setKey(findItem(child(plugin, "volumeMounts"), pluginContainer), "name", scalarNode(pluginVolume))
+	p.setUserAndGroupIDs(plugin)
+	putItem(ensureMapping(environment, "initContainers"), key("initContainers"), plugin)
 	if p.standalone {
 		removeItems(child(environment, "sidecars"), key("sidecars"), bridgeContainer)
 		return
@@ -253,25 +256,26 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 	bridge := findItem(first("sidecars"), bridgeContainer)
 	for _, v := range p.bridgeVariables() {
 		if v.value == "" {
-			remove(child(bridge, "env"), v.name)
+			removeKeys(child(bridge, "env"), v.name)
 		} else {
-			set(child(bridge, "env"), v.name, quotedScalar(v.value))
+			setKey(child(bridge, "env"), v.name, quotedScalar(v.value))
 		}
 	}
-	if p.agents.besideArmory {
-		set(bridge, "port", number(besideArmoryPort))
+	if p.agentAccess.besideArmory {
+		setKey(bridge, "port", numberNode(besideArmoryPort))
 	}
 	mounts := child(bridge, "secretVolumeMounts")
 	for _, secret := range slices.Sorted(maps.Keys(p.databaseSecrets())) {
 		if secret != keySecret {
-			mounts.Content = append(mounts.Content, mapping("secretName", secret, "mountPath", secretDirectory(secret)))
+			mounts.Content = append(mounts.Content, mappingNode("secretName", secret, "mountPath",
+				secretDirectory(secret)))
 		}
 	}
-	putItem(ensure(environment, "sidecars"), key("sidecars"), bridge)
+	putItem(ensureMapping(environment, "sidecars"), key("sidecars"), bridge)
 
 	// The template spreads the pods that agents connect to. The user's own affinity takes precedence.
-	if own := child(environment, "affinity", key("affinity")); service == p.services[0] &&
+	if own := child(environment, "affinity", key("affinity")); service == p.clouddriverServices[0] &&
 		(own == nil || len(own.Content) == 0) {
-		set(ensure(environment, "affinity"), key("affinity"), first("affinity"))
+		setKey(ensureMapping(environment, "affinity"), key("affinity"), first("affinity"))
 	}
 }

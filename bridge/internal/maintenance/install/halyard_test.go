@@ -47,12 +47,12 @@ func (o output) document(name string) *yaml.Node {
 	documents, err := parseYAML([]byte(o.read(name)))
 	must.NoError(o.t, err)
 	must.NoError(o.t, checkDuplicateKeys(name, documents[0]))
-	return root(documents[0])
+	return rootNode(documents[0])
 }
 
 func itemNames(n *yaml.Node) string {
 	var names []string
-	for _, item := range items(n) {
+	for _, item := range listItems(n) {
 		names = append(names, itemName(item))
 	}
 	return strings.Join(names, " ")
@@ -76,15 +76,16 @@ func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
 	expectEqual(t, "volumes", itemNames(child(settings, "volumes")), "plugins")
 	expectEqual(t, "pull secrets", itemNames(child(settings, "imagePullSecrets")), "pull")
 	expectEqual(t, "IDs",
-		text(settings, "securityContext", "runAsUser")+" "+text(settings, "securityContext", "fsGroup"), "2000 10111")
+		scalarAt(settings, "securityContext", "runAsUser")+" "+scalarAt(settings, "securityContext", "fsGroup"),
+		"2000 10111")
 
 	const profileName = "halyard/prod/profiles/clouddriver-local.yml"
 	profile := out.document(profileName)
 	for _, plugin := range []string{"Acme.Other", "Fairlead.Bridge"} {
-		expectEqual(t, plugin, text(profile, "spinnaker", "extensibility", "plugins", plugin, "enabled"), "true")
+		expectEqual(t, plugin, scalarAt(profile, "spinnaker", "extensibility", "plugins", plugin, "enabled"), "true")
 	}
 	expectEqual(t, "kubernetes.enabled",
-		text(profile, "kubernetes.enabled")+text(profile, "kubernetes", "enabled"), "true")
+		scalarAt(profile, "kubernetes.enabled")+scalarAt(profile, "kubernetes", "enabled"), "true")
 	expectContains(t, out.read(profileName), "---\nspring: {profiles: ro}\nsql: {read-only: true}\n")
 	expectContains(t, fmt.Sprint(out.Steps), "cp -R "+out.dir+"/halyard/. ")
 }
@@ -119,7 +120,7 @@ func TestHalyard_CoversEverySplitService(t *testing.T) {
 		expectEqual(t, "volumes of "+service, itemNames(child(settings, "kubernetes", "volumes")), pluginContainer)
 	}
 	expectContains(t, fmt.Sprint(out.Warnings), "Clouddriver has other plugins")
-	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service", sidecarService).Spec.Selector["cluster"],
+	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service", sidecarServiceName).Spec.Selector["cluster"],
 		"spin-clouddriver-rw")
 }
 
@@ -131,7 +132,7 @@ func TestHalyard_RunsStandaloneBridges(t *testing.T) {
 	expectContains(t, out.read("halyard/prod/profiles/clouddriver-local.yml"), "bridge: https://fairlead-bridge:9092")
 	expectContains(t, out.read("halyard/prod/service-settings/clouddriver.yml"), "id: "+pluginCertSecret)
 	_, bridge := bridgeOf(t, out.build(), "fairlead-bridge")
-	expectEqual(t, "address", variable(bridge, advertiseVariable), "fairlead-bridge-grpc.delivery.svc:9091")
+	expectEqual(t, "address", literalEnvValue(bridge, advertiseAddressVariable), "fairlead-bridge-grpc.delivery.svc:9091")
 }
 
 func TestHalyard_MountsEachSplitServicesOwnPluginVolume(t *testing.T) {

@@ -14,23 +14,23 @@ func (p *plan) keepLargerHeaderLimits(profile *yaml.Node) {
 	if p.base.hal == nil {
 		return
 	}
-	theirs := map[string]property{}
-	if loadProfile(theirs, p.base.hal.profiles["spinnaker-local.yml"], []string{"local"}) != nil {
+	userSettings := map[string]springProperty{}
+	if loadProfile(userSettings, p.base.hal.profiles["spinnaker-local.yml"], []string{"local"}) != nil {
 		return // Reading Clouddriver's configuration or merging the profile reports the error.
 	}
 	server := child(profile, "server")
-	for key, limit := range entries(server) {
-		if own := theirs[foldKey("server."+key)].text; parseDataSize(own) > parseDataSize(limit.Value) {
+	for key, limit := range mappingEntries(server) {
+		if own := userSettings[normalizeKey("server."+key)].text; parseDataSize(own) > parseDataSize(limit.Value) {
 			limit.SetString(own)
 		}
 	}
 }
 
-var dataSize = regexp.MustCompile(`^(\d{1,9}) ?(|B|KB|MB|GB)$`)
+var dataSizePattern = regexp.MustCompile(`^(\d{1,9}) ?(|B|KB|MB|GB)$`)
 
 // parseDataSize returns the bytes in one of Spring's data sizes, such as 256KB, or 0 if the text is not a size.
 func parseDataSize(text string) int64 {
-	m := dataSize.FindStringSubmatch(strings.ToUpper(text))
+	m := dataSizePattern.FindStringSubmatch(strings.ToUpper(text))
 	if m == nil {
 		return 0
 	}

@@ -41,7 +41,7 @@ func Run(ctx context.Context, options Options) (*Result, error) {
 		return nil, err
 	}
 	err = files.write(p.OutputDir, func(staged string) error {
-		if err := p.verify(staged); err != nil {
+		if err := p.verifyOutput(staged); err != nil {
 			return err
 		}
 		return ctx.Err()
@@ -49,6 +49,6 @@ func Run(ctx context.Context, options Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.result.Files, p.result.Steps = files.names(), p.steps()
+	p.result.Files, p.result.Steps = files.names(), p.nextSteps()
 	return &p.result, nil
 }

@@ -27,7 +27,7 @@ func TestRun_DetectsHalyardInAnotherNamespace(t *testing.T) {
 	out.expect("Database", "cd_migrate@tcp(db.internal:3307)/cd", "clouddriver-local.yml in Secret spin-clouddriver-files-1")
 	out.expect("Fiat", "http://spin-fiat.delivery:7003", "spinnaker.yml")
 	expectEqual(t, "password", out.read("fairlead/secrets/fairlead-database/password"), "password-from-profile")
-	expectContains(t, out.read(halyardFragment), `FAIRLEAD_CACHE_TABLE_NAMESPACE: "blue"`,
+	expectContains(t, out.read(halyardFragmentFile), `FAIRLEAD_CACHE_TABLE_NAMESPACE: "blue"`,
 		`FAIRLEAD_AGENTS_ADVERTISE: "spin-clouddriver-grpc.delivery.svc:9091"`, `FAIRLEAD_AGENTS_REGISTRY: "`+testRegistry)
 	expectContains(t, out.read(uninstallFile), "namespace: delivery", "db.internal:3307", "blue")
 	expectContains(t, out.read("optional/monitoring/podmonitor.yml"), "namespace: delivery")
@@ -45,7 +45,7 @@ func TestRun_DetectsSplitOperatorWithPasswordInSecret(t *testing.T) {
 		profile := strings.Replace(sqlProfile, "password-from-profile", `"encrypted:k8s!n:spin-secrets!k:db"`, 1)
 		one := halyardService(t, "spinnaker", service, profile+
 			"---\nspring.config.activate.on-profile: ro | ro-deck\nsql.migration.jdbcUrl: jdbc:mysql://replica/cd\n")
-		one[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: serviceKind, Name: "spinnaker"}})
+		one[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: spinnakerServiceKind, Name: "spinnaker"}})
 		objects = append(objects, one...)
 	}
 	out := run(t, Options{Cluster: fakeCluster{objects: objects}.start(t)})
@@ -70,7 +70,8 @@ func TestRun_ListsAssumedDefaultsOffline(t *testing.T) {
 	// The component must work in the outer kustomization that the steps describe.
 	relative, err := relativePath(out.dir, overlayBase(t, ""))
 	must.NoError(t, err)
-	writeTree(t, out.dir, map[string]string{kustomization: "resources: [" + relative + "]\ncomponents: [fairlead]\n"})
+	writeTree(t, out.dir, map[string]string{kustomizationFile: "resources: [" + relative +
+		"]\ncomponents: [fairlead]\n"})
 	bridgeOf(t, out.build(), "clouddriver")
 }
 
@@ -78,7 +79,7 @@ func TestRun_WritesNoFixedIDsOnOpenShift(t *testing.T) {
 	fixed := regexp.MustCompile(`(runAsUser|runAsGroup|fsGroup):.*`)
 	halyardObjects := halyardService(t, "spinnaker", "clouddriver", sqlProfile)
 	operatorObjects := halyardService(t, "spinnaker", "clouddriver", sqlProfile)
-	operatorObjects[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: serviceKind}})
+	operatorObjects[0].SetOwnerReferences([]metav1.OwnerReference{{Kind: spinnakerServiceKind}})
 	for _, objects := range []objectSet{buildObjects(t, releasedBase), halyardObjects, operatorObjects} {
 		for _, method := range []Method{"", Standalone} {
 			out := run(t, Options{Method: method, Cluster: fakeCluster{objects: objects, openShift: true}.start(t)})
@@ -139,8 +140,8 @@ func TestRun_RejectsBadInputAndWritesNothing(t *testing.T) {
 		"base of another namespace": {Options{Base: base, Selection: discovery.Selection{Namespace: "blue"}},
 			InvalidOption, `in namespace "spinnaker"`},
 		"base that conflicts": {Options{Base: writeTree(t, overlayBase(t, ""), map[string]string{
-			kustomization: "resources: [upstream, service.yml]",
-			"service.yml": "{apiVersion: v1, kind: Service, metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}}",
+			kustomizationFile: "resources: [upstream, service.yml]",
+			"service.yml":     "{apiVersion: v1, kind: Service, metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}}",
 		})}, 0, "cannot add Fairlead to --base"},
 		"base without the import": {Options{Base: writeTree(t, overlayBase(t, ""),
 			map[string]string{"upstream/base/spinnaker.yml": "{}"})}, 0, "spring.config.import"},
@@ -184,7 +185,7 @@ func TestRun_RejectsBadInputAndWritesNothing(t *testing.T) {
 		"PostgreSQL":      {Options{Cluster: replace("jdbc:mysql", "jdbc:postgresql")}, 0, "uses PostgreSQL"},
 		"undefined value": {Options{Cluster: replace("password-from-profile", `"${DB}"`)}, 0, "${DB}, which no profile"},
 		"secret engine": {Options{Cluster: replace("password-from-profile", `"encrypted:s3!b:password-from-"`)},
-			InvalidOption, passwordFix},
+			InvalidOption, passwordFlagsHint},
 		"another user": {Options{Cluster: halyard(sqlProfile), DatabaseDSN: "fairlead@tcp(db:3306)/cd"}, InvalidOption,
 			`database user "fairlead"`},
 		"proxy and standalone": {Options{Method: Standalone, Cluster: replace("db.internal", "127.0.0.1")}, InvalidOption,

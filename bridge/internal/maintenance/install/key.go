@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	keySecret = "fairlead-keys"
-	keyName   = "key"
+	keySecret        = "fairlead-keys"
+	keySecretDataKey = "key"
 
 	// keyTypePrefix starts the type of every generated key Secret, and a random suffix completes it. The type of a
 	// Secret is immutable, so the API server rejects a generated Secret if any other Secret of that name exists. This
@@ -30,7 +30,7 @@ type encryptionKey struct {
 	// exists is false if this run generated the key.
 	exists bool
 	// recordExisting is true if the output needs existingKeyAnnotation.
-	recordExisting bool
+	needsExistingKeyAnnotation bool
 	// secretType and data are empty if the output omits the Secret.
 	secretType string
 	data       map[string][]byte
@@ -47,10 +47,10 @@ func (p *plan) resolveKey(ctx context.Context) error {
 		case p.ExistingKey && hasReason(err, Denied):
 		case err != nil:
 			return err
-		case found && len(live.Data[keyName]) == 0:
+		case found && len(live.Data[keySecretDataKey]) == 0:
 			return fmt.Errorf("the Secret %s in namespace %q has no %q entry; restore the encryption key from your backup, "+
-				"or delete the Secret if Fairlead was never installed", keySecret, p.namespace, keyName)
-		case !found && p.previous != nil:
+				"or delete the Secret if Fairlead was never installed", keySecret, p.namespace, keySecretDataKey)
+		case !found && p.previousBridge != nil:
 			return errorf(NotFound, "a bridge is installed in namespace %q, but Secret %s does not exist; restore it from "+
 				"your backup, because a new key could not decrypt the stored secrets", p.namespace, keySecret)
 		case !found && p.ExistingKey:
@@ -68,7 +68,7 @@ func (p *plan) resolveKey(ctx context.Context) error {
 	}
 	generatedEarlier := strings.HasPrefix(string(live.Type), keyTypePrefix)
 	existing, source := p.ExistingKey, "--existing-key"
-	if !existing && generatedEarlier && p.previous != nil {
+	if !existing && generatedEarlier && p.previousBridge != nil {
 		var err error
 		if existing, err = p.wasInstalledWithExistingKey(ctx); err != nil {
 			return err
@@ -77,11 +77,11 @@ func (p *plan) resolveKey(ctx context.Context) error {
 	}
 	p.key.exists = true
 	switch {
-	case p.base.data[objectRef{secretKind, keySecret}] != nil:
+	case p.base.secretsAndConfigMaps[objectRef{secretKind, keySecret}] != nil:
 		p.recordSetting(setting, "Secret "+keySecret+", unchanged", "--base")
 	case existing:
 		p.recordSetting(setting, "Secret "+keySecret+", unchanged", source)
-		p.key.recordExisting = generatedEarlier || !found
+		p.key.needsExistingKeyAnnotation = generatedEarlier || !found
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
 			p.protectKeyFromPrune()
 		}
@@ -95,7 +95,7 @@ func (p *plan) resolveKey(ctx context.Context) error {
 			p.protectKeyFromPrune()
 		}
 	default:
-		p.key = newKey()
+		p.key = generateEncryptionKey()
 		if p.cluster != nil {
 			p.recordSetting(setting, "generated", "the cluster has no Secret "+keySecret)
 			break
@@ -108,7 +108,7 @@ func (p *plan) resolveKey(ctx context.Context) error {
 }
 
 func (p *plan) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
-	for _, name := range []string{sidecarService, standaloneService, besideArmoryService} {
+	for _, name := range []string{sidecarServiceName, standaloneServiceName, besideArmoryServiceName} {
 		var live corev1.Service
 		if _, err := p.cluster.get(ctx, p.namespace, "services", name, &live); err != nil {
 			return false, err
@@ -122,15 +122,15 @@ func (p *plan) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
 
 func (p *plan) protectKeyFromPrune() {
 	p.prerequisites = append(p.prerequisites, Step{`If you use "kubectl apply --prune", exclude the existing key from it`,
-		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectl(true), keySecret,
+		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectlCommand(true), keySecret,
 			corev1.LastAppliedConfigAnnotation)}})
 }
 
-func newKey() encryptionKey {
+func generateEncryptionKey() encryptionKey {
 	key := make([]byte, identity.KeyBytes)
 	_, _ = rand.Read(key) // It never fails.
 	return encryptionKey{
 		secretType: keyTypePrefix + strings.ToLower(rand.Text()[:12]),
-		data:       map[string][]byte{keyName: []byte(base64.StdEncoding.EncodeToString(key) + "\n")},
+		data:       map[string][]byte{keySecretDataKey: []byte(base64.StdEncoding.EncodeToString(key) + "\n")},
 	}
 }

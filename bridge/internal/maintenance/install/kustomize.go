@@ -24,26 +24,27 @@ func (p *plan) renderKustomize(files fileSet) error {
 	if p.standalone {
 		source, resources = "kustomize-bridges", "bridges.yml"
 	}
-	if err := cmp.Or(p.checkImport(), p.add(files, componentDir, operator.Files, source)); err != nil {
+	if err := cmp.Or(p.checkSpringConfigImport(), p.addEmbeddedFiles(files, componentDir, operator.Files,
+		source)); err != nil {
 		return err
 	}
 	p.editResources(files[componentDir+"/"+resources])
 	if labels := p.podLabels(0); !p.standalone {
-		set(child(files[componentDir+"/"+resources].root(), "spec"), "selector", labels)
+		setKey(child(files[componentDir+"/"+resources].root(), "spec"), "selector", labels)
 	}
 	if p.pluginsPath != "" {
 		profile := files[componentDir+"/files/clouddriver.yml"].root()
-		set(child(profile, "spinnaker", "extensibility"), "plugins-root-path", scalar(p.pluginsPath))
+		setKey(child(profile, "spinnaker", "extensibility"), "plugins-root-path", scalarNode(p.pluginsPath))
 	} else {
 		p.warnAboutHiddenPlugins()
 	}
 
-	component := files[componentDir+"/"+kustomization].root()
-	for _, generator := range items(child(component, "configMapGenerator")) {
+	component := files[componentDir+"/"+kustomizationFile].root()
+	for _, generator := range listItems(child(component, "configMapGenerator")) {
 		p.setNamespace(generator)
 	}
 	var patches []*yaml.Node
-	for _, patch := range items(child(component, "patches")) {
+	for _, patch := range listItems(child(component, "patches")) {
 		if child(patch, "path") != nil {
 			patches = append(patches, p.clouddriverPatches(files, patch)...)
 			continue
@@ -59,14 +60,15 @@ func (p *plan) renderKustomize(files fileSet) error {
 }
 
 // checkImport verifies that Spring loads the subdirectory in which the component mounts its profiles.
-func (p *plan) checkImport() error {
+func (p *plan) checkSpringConfigImport() error {
 	const location = configDirectory + "/*/"
-	if p.config == nil {
+	if p.clouddriverConfig == nil {
 		return nil
 	}
 	for _, key := range []string{"import", "additional-location", "location"} {
-		for _, values := range []map[string]property{p.config.files, p.config.overrides} {
-			if strings.Contains(values[foldKey("spring.config."+key)].text, location) {
+		for _, values := range []map[string]springProperty{p.clouddriverConfig.fileProperties,
+			p.clouddriverConfig.overrides} {
+			if strings.Contains(values[normalizeKey("spring.config."+key)].text, location) {
 				return nil
 			}
 		}
@@ -79,11 +81,11 @@ func (p *plan) checkImport() error {
 func (p *plan) podLabels(service int) *yaml.Node {
 	if p.spinnaker == nil || p.spinnaker.clouddrivers[service].Spec.Selector == nil ||
 		len(p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels) == 0 {
-		return inline(mapping(nameLabel, p.services[service]))
+		return withFlowStyle(mappingNode(nameLabel, p.clouddriverServices[service]))
 	}
-	labels, selector := p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mapping()
+	labels, selector := p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mappingNode()
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		set(selector, key, quotedScalar(labels[key]))
+		setKey(selector, key, quotedScalar(labels[key]))
 	}
 	return selector
 }
@@ -92,42 +94,43 @@ func deploymentTarget(names ...string) *yaml.Node {
 	for i, name := range names {
 		names[i] = regexp.QuoteMeta(name)
 	}
-	return inline(mapping("group", "apps", "version", "v1", "kind", "Deployment", "name", strings.Join(names, "|")))
+	return withFlowStyle(mappingNode("group", "apps", "version", "v1", "kind", "Deployment", "name",
+		strings.Join(names, "|")))
 }
 
 // clouddriverPatches replaces the component's patch file with one file for each Clouddriver service.
 func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*yaml.Node) {
-	template := files[componentDir+"/"+text(entry, "path")]
-	delete(files, componentDir+"/"+text(entry, "path"))
-	for i, service := range p.services {
+	template := files[componentDir+"/"+scalarAt(entry, "path")]
+	delete(files, componentDir+"/"+scalarAt(entry, "path"))
+	for i, service := range p.clouddriverServices {
 		deployment, containerName := service, service
 		if p.spinnaker != nil {
 			d := p.spinnaker.clouddrivers[i]
 			deployment, containerName = d.Name, mainContainer(d).Name
 		}
-		patch := &file{documents: []*yaml.Node{clone(template.documents[0])}}
-		set(child(patch.root(), "metadata"), "name", scalar(deployment))
+		patch := &outputFile{documents: []*yaml.Node{cloneNode(template.documents[0])}}
+		setKey(child(patch.root(), "metadata"), "name", scalarNode(deployment))
 		pod := podSpec(patch.root())
 		container := findItem(child(pod, "containers"), "clouddriver")
-		set(container, "name", scalar(containerName))
+		setKey(container, "name", scalarNode(containerName))
 		if p.pluginsPath != "" {
 			putItem(container, "volumeMounts", jarMount(p.pluginsPath))
 		}
-		for _, constraint := range items(child(pod, "topologySpreadConstraints")) {
-			set(child(constraint, "labelSelector"), "matchLabels", p.podLabels(i))
+		for _, constraint := range listItems(child(pod, "topologySpreadConstraints")) {
+			setKey(child(constraint, "labelSelector"), "matchLabels", p.podLabels(i))
 		}
 		if p.base.spinnaker != nil &&
 			len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
-			remove(pod, "topologySpreadConstraints") // The patch would replace the user's constraint.
+			removeKeys(pod, "topologySpreadConstraints") // The patch would replace the user's constraint.
 		}
 		// The containers read their Secrets through the pod's group.
-		set(ensure(pod, "securityContext"), "fsGroup", number(imageUser))
+		setKey(ensureMapping(pod, "securityContext"), "fsGroup", numberNode(defaultClouddriverUID))
 		p.editPod(pod)
 
 		name := service + ".yml"
 		files[componentDir+"/"+name] = patch
-		item := mapping("path", name)
-		set(item, "target", deploymentTarget(deployment))
+		item := mappingNode("path", name)
+		setKey(item, "target", deploymentTarget(deployment))
 		if i == 0 {
 			item.HeadComment = "These patches must come last, because they change the index of the configuration volume."
 		}
@@ -138,16 +141,17 @@ func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*y
 
 // jarMount mounts the plugin as a single file, so that it does not hide other plugins.
 func jarMount(directory string) *yaml.Node {
-	return inline(mapping("name", pluginContainer, "subPath", pluginJar, "mountPath", path.Join(directory, pluginJar)))
+	return withFlowStyle(mappingNode("name", pluginContainer, "subPath", pluginJar, "mountPath",
+		path.Join(directory, pluginJar)))
 }
 
 // profilePatches adapts a JSON patch that adds a profile to volume 0. The user's own patches may have moved the
 // configuration volume, so the result has one patch for each index.
 func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
-	services := strings.Split(text(template, "target", "name"), "|")
+	services := strings.Split(scalarAt(template, "target", "name"), "|")
 	byIndex := map[int][]string{}
 	if p.spinnaker == nil {
-		byIndex[0] = slices.Concat(p.services,
+		byIndex[0] = slices.Concat(p.clouddriverServices,
 			slices.DeleteFunc(services, func(s string) bool { return s == "clouddriver" }))
 	} else {
 		for i := range p.spinnaker.deployments {
@@ -169,11 +173,11 @@ func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err er
 		}
 	}
 	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
-		patch := clone(template)
-		set(patch, "target", deploymentTarget(byIndex[index]...))
-		err := editEmbedded(child(patch, "patch"), func(operations *yaml.Node) {
-			for _, operation := range items(operations) {
-				set(operation, "path", scalar(strings.Replace(text(operation, "path"), "/volumes/0/",
+		patch := cloneNode(template)
+		setKey(patch, "target", deploymentTarget(byIndex[index]...))
+		err := editYAMLString(child(patch, "patch"), func(operations *yaml.Node) {
+			for _, operation := range listItems(operations) {
+				setKey(operation, "path", scalarNode(strings.Replace(scalarAt(operation, "path"), "/volumes/0/",
 					fmt.Sprintf("/volumes/%d/", index), 1)))
 			}
 		})

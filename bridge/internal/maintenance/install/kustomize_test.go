@@ -29,10 +29,10 @@ func TestKustomize_InstallsIntoReleasedBase(t *testing.T) {
 	for method, deployment := range map[Method]string{Kustomize: "clouddriver", Standalone: "fairlead-bridge"} {
 		objects := run(t, Options{Method: method, Base: releasedBase, ImagePullSecret: "pull"}).build()
 		d, bridge := bridgeOf(t, objects, deployment)
-		expectEqual(t, "DSN", variable(bridge, dsnVariable), "clouddriver_migrate@tcp(mariadb:3306)/clouddriver?tls=preferred")
+		expectEqual(t, "DSN", literalEnvValue(bridge, dsnVariable), "clouddriver_migrate@tcp(mariadb:3306)/clouddriver?tls=preferred")
 		expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordVariable), "password-from-base")
 		expectEqual(t, "key length", len(mountedFile(t, objects, d, bridge, "FAIRLEAD_KEY_FILE")), 45)
-		expectEqual(t, "registry", variable(bridge, registryVariable), testRegistry)
+		expectEqual(t, "registry", literalEnvValue(bridge, registryVariable), testRegistry)
 		expectEqual(t, "pull secrets", fmt.Sprint(d.Spec.Template.Spec.ImagePullSecrets), "[{pull}]")
 		for _, service := range []string{"clouddriver", "gate"} {
 			expectContains(t, string(profilesOf(t, objects, service)["fairlead/spinnaker.yml"].content), "256KB")
@@ -79,7 +79,7 @@ patches:
 	expectEqual(t, "volume of the jar", volumeAt(d, "/plugins/"+pluginJar), pluginContainer)
 	expectContains(t, string(profilesOf(t, objects, "team-clouddriver")["fairlead/clouddriver.yml"].content),
 		"plugins-root-path: /plugins\n")
-	service := decode[corev1.Service](t, objects, "Service", sidecarService)
+	service := decode[corev1.Service](t, objects, "Service", sidecarServiceName)
 	if service.Namespace != "delivery" ||
 		!labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(d.Spec.Template.Labels)) {
 		t.Errorf("Service in %s selects %v", service.Namespace, service.Spec.Selector)
@@ -105,7 +105,7 @@ func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
 				strings.ReplaceAll(manifest, "name: clouddriver\n", "name: clouddriver"+suffix+"\n"))
 		}
 	}
-	files["all.yml"], files[kustomization] = strings.Join(manifests, "---\n"), "resources: [all.yml]"
+	files["all.yml"], files[kustomizationFile] = strings.Join(manifests, "---\n"), "resources: [all.yml]"
 	objects := run(t, Options{Base: writeTree(t, base, files)}).build()
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro"} {
 		d, _ := bridgeOf(t, objects, service)
@@ -113,14 +113,14 @@ func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
 		expectContains(t, string(profilesOf(t, objects, service)["fairlead/clouddriver.yml"].content),
 			"Fairlead.Bridge")
 	}
-	expectEqual(t, "selector", decode[corev1.Service](t, objects, "Service", sidecarService).Spec.Selector[nameLabel],
-		"clouddriver-rw")
+	expectEqual(t, "selector", decode[corev1.Service](t, objects, "Service", sidecarServiceName).
+		Spec.Selector[nameLabel], "clouddriver-rw")
 }
 
 func TestKustomize_LeavesNamespaceToKubectlIfTheBaseDoes(t *testing.T) {
 	base := writeTree(t, overlayBase(t, ""), map[string]string{
 		"upstream/kustomization.yml": "resources: [base]\ncomponents: [components/mariadb]\n"})
-	out := run(t, Options{Base: filepath.Join(base, kustomization)})
+	out := run(t, Options{Base: filepath.Join(base, kustomizationFile)})
 	expectContains(t, string(profilesOf(t, out.build(), "gate")["fairlead/spinnaker.yml"].content), "256KB")
 	expectContains(t, fmt.Sprint(out.Steps), "kubectl -n spinnaker apply -k")
 }
@@ -129,30 +129,30 @@ func TestAgentService_IsALoadBalancerOnlyWithSourceRanges(t *testing.T) {
 	options := Options{Base: releasedBase, AgentAddress: "bridges.example.com:443", TLSNames: []string{"192.0.2.1"},
 		ServiceAnnotations: []string{"example.com/internal=true"}}
 	out := run(t, options)
-	expectEqual(t, "type", decode[corev1.Service](t, out.build(), "Service", sidecarService).Spec.Type, "")
+	expectEqual(t, "type", decode[corev1.Service](t, out.build(), "Service", sidecarServiceName).Spec.Type, "")
 	expectContains(t, fmt.Sprint(out.Warnings), "Route bridges.example.com:443 to port 9091")
 
 	options.SourceRanges = []string{"10.0.0.0/8", "::/0"}
 	out = run(t, options)
 	objects := out.build()
-	service := decode[corev1.Service](t, objects, "Service", sidecarService)
+	service := decode[corev1.Service](t, objects, "Service", sidecarServiceName)
 	expectEqual(t, "Service", fmt.Sprint(service.Spec.Type, service.Spec.LoadBalancerSourceRanges, service.Annotations,
 		service.Spec.Ports[1].Port, service.Spec.Ports[1].TargetPort.IntVal),
 		"LoadBalancer[10.0.0.0/8 ::/0] map[example.com/internal:true] 443 9091")
 	expectContains(t, fmt.Sprint(out.Warnings), "from any address")
 	_, bridge := bridgeOf(t, objects, "clouddriver")
-	expectEqual(t, "advertised address", variable(bridge, advertiseVariable), "bridges.example.com:443")
-	expectContains(t, variable(bridge, tlsNamesVariable), "bridges.example.com,192.0.2.1,spin-clouddriver-grpc.spinnaker.svc,")
+	expectEqual(t, "advertised address", literalEnvValue(bridge, advertiseAddressVariable), "bridges.example.com:443")
+	expectContains(t, literalEnvValue(bridge, tlsNamesVariable), "bridges.example.com,192.0.2.1,spin-clouddriver-grpc.spinnaker.svc,")
 }
 
 func TestAgentService_LeavesArmoryItsPortAndName(t *testing.T) {
 	objects := run(t, Options{Base: writeTree(t, overlayBase(t, ""), map[string]string{
 		"upstream/base/clouddriver/files/clouddriver.yml": "spinnaker.extensibility.plugins: {Armory.Kubesvc: {enabled: true}}",
 	})}).build()
-	if objects.find("Service", sidecarService) != nil {
+	if objects.find("Service", sidecarServiceName) != nil {
 		t.Error("the output replaces Armory's Service")
 	}
 	_, bridge := bridgeOf(t, objects, "clouddriver")
-	expectEqual(t, "ports", fmt.Sprint(variable(bridge, listenVariable), " ", bridge.Ports[0].ContainerPort,
-		decode[corev1.Service](t, objects, "Service", besideArmoryService).Spec.Ports[0].TargetPort.IntVal), ":9191 9191 9191")
+	expectEqual(t, "ports", fmt.Sprint(literalEnvValue(bridge, listenAddressVariable), " ", bridge.Ports[0].ContainerPort,
+		decode[corev1.Service](t, objects, "Service", besideArmoryServiceName).Spec.Ports[0].TargetPort.IntVal), ":9191 9191 9191")
 }

@@ -15,14 +15,14 @@ import (
 
 // The layout of the output.
 const (
-	componentDir     = "fairlead"
-	optionalDir      = "optional"
-	halyardDir       = "halyard"
-	kustomization    = "kustomization.yaml"
-	secretsDir       = "secrets"
-	uninstallFile    = optionalDir + "/uninstall.yml"
-	copiedBaseFile   = "spinnakerservice.yml"
-	pluginCertSecret = "fairlead-plugin-certificate"
+	componentDir      = "fairlead"
+	optionalDir       = "optional"
+	halyardDir        = "halyard"
+	kustomizationFile = "kustomization.yaml"
+	secretsDir        = "secrets"
+	uninstallFile     = optionalDir + "/uninstall.yml"
+	copiedBaseFile    = "spinnakerservice.yml"
+	pluginCertSecret  = "fairlead-plugin-certificate"
 )
 
 // render generates the output.
@@ -31,11 +31,11 @@ func (p *plan) render() (fileSet, error) {
 	render := map[Method]func(fileSet) error{
 		Kustomize: p.renderKustomize, Operator: p.renderOperator, Halyard: p.renderHalyard,
 	}[p.platform]
-	if err := cmp.Or(render(files), p.renderOptional(files)); err != nil {
+	if err := cmp.Or(render(files), p.renderOptionalManifests(files)); err != nil {
 		return nil, err
 	}
 	if p.bridgeConfig != nil {
-		files[componentDir+"/files/"+bridgeConfigFile] = &file{raw: p.bridgeConfig}
+		files[componentDir+"/files/"+bridgeConfigFile] = &outputFile{raw: p.bridgeConfig}
 	}
 	p.addSecrets(files)
 	if err := p.addOuterKustomization(files); err != nil {
@@ -45,38 +45,38 @@ func (p *plan) render() (fileSet, error) {
 
 	ignored := "# These files may contain secrets. Keep them out of version control.\n"
 	for _, name := range files.names() {
-		if files[name].private {
+		if files[name].isSensitive {
 			ignored += "/" + name + "\n"
 		}
 	}
-	files[".gitignore"] = &file{raw: []byte(ignored)}
+	files[".gitignore"] = &outputFile{raw: []byte(ignored)}
 	return files, nil
 }
 
-func (p *plan) renderOptional(files fileSet) error {
+func (p *plan) renderOptionalManifests(files fileSet) error {
 	for _, name := range []string{"uninstall.yml", "networkpolicy.yml", "monitoring"} {
-		if err := p.add(files, optionalDir+"/"+name, operator.Files, name); err != nil {
+		if err := p.addEmbeddedFiles(files, optionalDir+"/"+name, operator.Files, name); err != nil {
 			return err
 		}
 	}
 	for name, f := range files {
 		if strings.HasPrefix(name, optionalDir+"/") {
 			for _, document := range f.documents {
-				set(child(root(document), "metadata"), "namespace", scalar(p.namespace))
+				setKey(child(rootNode(document), "metadata"), "namespace", scalarNode(p.namespace))
 			}
 		}
 	}
-	if p.agents.besideArmory {
+	if p.agentAccess.besideArmory {
 		sidecarPolicy := files[optionalDir+"/networkpolicy.yml"].root()
-		ports := child(items(child(sidecarPolicy, "spec", "ingress"))[0], "ports")
-		ports.Content = append(ports.Content, clone(ports.Content[0]))
-		set(ports.Content[len(ports.Content)-1], "port", number(besideArmoryPort))
+		ports := child(listItems(child(sidecarPolicy, "spec", "ingress"))[0], "ports")
+		ports.Content = append(ports.Content, cloneNode(ports.Content[0]))
+		setKey(ports.Content[len(ports.Content)-1], "port", numberNode(besideArmoryPort))
 	}
 
 	pod := podSpec(files[uninstallFile].root())
-	container := items(child(pod, "containers"))[0]
-	remove(pod, "volumes")
-	remove(container, "volumeMounts")
+	container := listItems(child(pod, "containers"))[0]
+	removeKeys(pod, "volumes")
+	removeKeys(container, "volumeMounts")
 	setVariables(container, p.databaseVariables())
 	// The Job is not part of the kustomization, so it needs the full names of generated Secrets.
 	p.mountDatabaseSecrets(pod, container, func(name string) string { return name })
@@ -90,11 +90,11 @@ func podSpec(object *yaml.Node) *yaml.Node { return child(object, "spec", "templ
 type envVar struct{ name, value string }
 
 func (p *plan) databaseVariables() []envVar {
-	file := func(ref *secretKey) string {
+	file := func(ref *secretKeyRef) string {
 		if ref == nil {
 			return ""
 		}
-		return secretKey{p.base.kustomizeName(ref.secret), ref.key}.file()
+		return secretKeyRef{p.base.kustomizeName(ref.secret), ref.key}.file()
 	}
 	d := p.database
 	return []envVar{{dsnVariable, d.dsn}, {passwordVariable, file(d.password)}, {caVariable, file(d.ca)},
@@ -103,10 +103,11 @@ func (p *plan) databaseVariables() []envVar {
 
 func (p *plan) bridgeVariables() []envVar {
 	variables := append(p.databaseVariables(), envVar{fiatVariable, p.fiatURL},
-		envVar{tlsNamesVariable, strings.Join(p.agents.tlsNames, ",")}, envVar{advertiseVariable, p.agents.advertise},
+		envVar{tlsNamesVariable, strings.Join(p.agentAccess.tlsNames, ",")}, envVar{advertiseAddressVariable,
+			p.agentAccess.advertiseAddress},
 		envVar{registryVariable, p.Registry}, envVar{pullSecretVariable, p.pullSecret})
-	if p.agents.besideArmory {
-		variables = append(variables, envVar{listenVariable, ":" + strconv.Itoa(besideArmoryPort)})
+	if p.agentAccess.besideArmory {
+		variables = append(variables, envVar{listenAddressVariable, ":" + strconv.Itoa(besideArmoryPort)})
 	}
 	if p.standalone {
 		variables = append(variables,
@@ -121,8 +122,8 @@ func setVariables(container *yaml.Node, variables []envVar) {
 			removeItems(container, "env", v.name)
 			continue
 		}
-		item := inline(mapping("name", v.name))
-		set(item, "value", quotedScalar(v.value))
+		item := withFlowStyle(mappingNode("name", v.name))
+		setKey(item, "value", quotedScalar(v.value))
 		putItem(container, "env", item)
 	}
 }
@@ -130,7 +131,7 @@ func setVariables(container *yaml.Node, variables []envVar) {
 // databaseSecrets returns the keys that the database connection needs, by Secret.
 func (p *plan) databaseSecrets() map[string][]string {
 	secrets := map[string][]string{}
-	for _, ref := range []*secretKey{p.database.password, p.database.ca} {
+	for _, ref := range []*secretKeyRef{p.database.password, p.database.ca} {
 		if ref != nil {
 			secrets[ref.secret] = append(secrets[ref.secret], ref.key)
 		}
@@ -149,18 +150,18 @@ func (p *plan) mountDatabaseSecrets(pod, container *yaml.Node, reference func(se
 		if i > 0 {
 			name += fmt.Sprintf("-%d", i+1)
 		}
-		source, keys := mapping("secretName", reference(secret)), list()
+		source, keys := mappingNode("secretName", reference(secret)), listNode()
 		for _, key := range slices.Compact(secrets[secret]) {
-			keys.Content = append(keys.Content, mapping("key", key, "path", key))
+			keys.Content = append(keys.Content, mappingNode("key", key, "path", key))
 		}
-		set(source, "items", keys)
-		set(source, "defaultMode", &yaml.Node{Kind: yaml.ScalarNode, Value: "0440"})
-		volume := mapping("name", name)
-		set(volume, "secret", source)
+		setKey(source, "items", keys)
+		setKey(source, "defaultMode", &yaml.Node{Kind: yaml.ScalarNode, Value: "0440"})
+		volume := mappingNode("name", name)
+		setKey(volume, "secret", source)
 		putItem(pod, "volumes", volume)
 
-		mount := inline(mapping("name", name, "mountPath", secretDirectory(p.base.kustomizeName(secret))))
-		set(mount, "readOnly", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+		mount := withFlowStyle(mappingNode("name", name, "mountPath", secretDirectory(p.base.kustomizeName(secret))))
+		setKey(mount, "readOnly", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 		putItem(container, "volumeMounts", mount)
 	}
 }
@@ -170,47 +171,47 @@ func (p *plan) editPod(pod *yaml.Node) {
 	if bridge := findItem(child(pod, "containers"), bridgeContainer); child(bridge, "image") != nil {
 		setVariables(bridge, p.bridgeVariables())
 		p.mountDatabaseSecrets(pod, bridge, p.base.kustomizeName)
-		if p.agents.besideArmory {
-			set(findItem(child(bridge, "ports"), "grpc"), "containerPort", number(besideArmoryPort))
+		if p.agentAccess.besideArmory {
+			setKey(findItem(child(bridge, "ports"), "grpc"), "containerPort", numberNode(besideArmoryPort))
 		}
 	}
-	containers := slices.Concat(items(child(pod, "initContainers")), items(child(pod, "containers")))
+	containers := slices.Concat(listItems(child(pod, "initContainers")), listItems(child(pod, "containers")))
 	if p.pullSecret != "" && slices.ContainsFunc(containers, func(c *yaml.Node) bool { return child(c, "image") != nil }) {
-		putItem(pod, "imagePullSecrets", inline(mapping("name", p.pullSecret)))
+		putItem(pod, "imagePullSecrets", withFlowStyle(mappingNode("name", p.pullSecret)))
 	}
-	p.editIDs(pod)
+	p.setUserAndGroupIDs(pod)
 }
 
 // editIDs replaces the user and group IDs below a node with Clouddriver's. On OpenShift, it removes them.
-func (p *plan) editIDs(n *yaml.Node) {
-	ids := map[string]*int64{"runAsUser": p.user, "runAsGroup": p.group, "fsGroup": p.fsGroup}
+func (p *plan) setUserAndGroupIDs(n *yaml.Node) {
+	ids := map[string]*int64{"runAsUser": p.runAsUser, "runAsGroup": p.runAsGroup, "fsGroup": p.fsGroup}
 	walk(n, func(n *yaml.Node) {
 		context := child(n, "securityContext")
 		for field, id := range ids {
 			if p.openShift {
-				remove(context, field)
+				removeKeys(context, field)
 			} else if id != nil && child(context, field) != nil {
-				set(context, field, number(*id))
+				setKey(context, field, numberNode(*id))
 			}
 		}
 		if p.openShift {
 			// Some security context constraints assign no fsGroup, and a file with mode 0440 is then unreadable.
-			remove(n, "defaultMode")
+			removeKeys(n, "defaultMode")
 			if context != nil && len(context.Content) == 0 {
-				remove(n, "securityContext")
+				removeKeys(n, "securityContext")
 			}
 		}
 	})
 }
 
 // editResources applies the plan to the resources in a file.
-func (p *plan) editResources(f *file) {
+func (p *plan) editResources(f *outputFile) {
 	for _, document := range f.documents {
-		object := root(document)
+		object := rootNode(document)
 		if pod := podSpec(object); pod != nil {
 			p.editPod(pod)
 		}
-		if text(object, "kind") == "Service" && findItem(child(object, "spec", "ports"), "grpc") != nil {
+		if scalarAt(object, "kind") == "Service" && findItem(child(object, "spec", "ports"), "grpc") != nil {
 			p.editAgentService(object)
 		}
 		p.setNamespace(child(object, "metadata"))
@@ -227,24 +228,24 @@ func (p *plan) omitsNamespace() bool {
 // alternative, because it would also move the user's resources.
 func (p *plan) setNamespace(n *yaml.Node) {
 	if p.omitsNamespace() {
-		remove(n, "namespace")
+		removeKeys(n, "namespace")
 	} else {
-		set(n, "namespace", scalar(p.namespace))
+		setKey(n, "namespace", scalarNode(p.namespace))
 	}
 }
 
 func (p *plan) addSecrets(files fileSet) {
-	component := files[componentDir+"/"+kustomization].root()
+	component := files[componentDir+"/"+kustomizationFile].root()
 	generate := func(name string, data map[string][]byte) *yaml.Node {
-		generator, paths := mapping("name", name), list()
+		generator, paths := mappingNode("name", name), listNode()
 		p.setNamespace(generator)
 		for _, key := range slices.Sorted(maps.Keys(data)) {
 			path := secretsDir + "/" + name + "/" + key
-			files[componentDir+"/"+path] = &file{raw: data[key], private: true}
-			paths.Content = append(paths.Content, scalar(path))
+			files[componentDir+"/"+path] = &outputFile{raw: data[key], isSensitive: true}
+			paths.Content = append(paths.Content, scalarNode(path))
 		}
-		set(generator, "files", paths)
-		set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+		setKey(generator, "files", paths)
+		setKey(ensureMapping(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 		putItem(component, "secretGenerator", generator)
 		return generator
 	}
@@ -253,21 +254,21 @@ func (p *plan) addSecrets(files fileSet) {
 		generator.HeadComment = "The encryption key. Do not change the type. Because the type of a Secret is immutable, " +
 			"the API server\nrejects this Secret instead of replacing a different key.\n" +
 			"To rotate the key, follow docs/security.md. Do not edit the key file here."
-		set(generator, "type", scalar(p.key.secretType))
-		set(ensure(generator, "options"), "annotations", mapping(
+		setKey(generator, "type", scalarNode(p.key.secretType))
+		setKey(ensureMapping(generator, "options"), "annotations", mappingNode(
 			"argocd.argoproj.io/sync-options", "Prune=false,Delete=false",
 			"kustomize.toolkit.fluxcd.io/prune", "disabled"))
 	}
-	if len(p.database.generated) > 0 {
-		generate(databaseSecret, p.database.generated)
+	if len(p.database.generatedSecretData) > 0 {
+		generate(databaseSecret, p.database.generatedSecretData)
 	}
 }
 
-func newKustomization(comment string) *file {
+func newKustomization(comment string) *outputFile {
 	document := newDocument()
-	document.Content[0] = mapping("apiVersion", "kustomize.config.k8s.io/v1beta1", "kind", "Kustomization")
+	document.Content[0] = mappingNode("apiVersion", "kustomize.config.k8s.io/v1beta1", "kind", "Kustomization")
 	document.Content[0].Content[0].HeadComment = comment
-	return &file{documents: []*yaml.Node{document}}
+	return &outputFile{documents: []*yaml.Node{document}}
 }
 
 // addOuterKustomization wraps the base. Kustomize applies a kustomization's own patches after its components, so only
@@ -278,15 +279,15 @@ func (p *plan) addOuterKustomization(files fileSet) error {
 	switch {
 	case p.platform == Halyard:
 		outer = newKustomization("Generated by fairlead install. These are the resources that Halyard does not create.")
-		set(outer.root(), "resources", list(componentDir))
-		files[kustomization] = outer
+		setKey(outer.root(), "resources", listNode(componentDir))
+		files[kustomizationFile] = outer
 		return nil
 	case p.base.path == "":
 		return nil
-	case p.base.file != nil:
+	case p.base.spinnakerServiceYAML != nil:
 		// Kustomize does not load a file from outside the kustomization's directory.
-		files[copiedBaseFile] = &file{raw: p.base.file, private: true}
-		set(outer.root(), "resources", list(copiedBaseFile))
+		files[copiedBaseFile] = &outputFile{raw: p.base.spinnakerServiceYAML, isSensitive: true}
+		setKey(outer.root(), "resources", listNode(copiedBaseFile))
 		p.warn("The output has a copy of %s. After you change that file, copy it to %s again.", p.Base,
 			p.outputPath(copiedBaseFile))
 	default:
@@ -294,9 +295,9 @@ func (p *plan) addOuterKustomization(files fileSet) error {
 		if err != nil {
 			return invalidf("--output-dir: %v; specify a directory on the same drive as --base", err)
 		}
-		set(outer.root(), "resources", list(relative))
+		setKey(outer.root(), "resources", listNode(relative))
 	}
-	set(outer.root(), "components", list(componentDir))
-	files[kustomization] = outer
+	setKey(outer.root(), "components", listNode(componentDir))
+	files[kustomizationFile] = outer
 	return nil
 }

@@ -14,10 +14,10 @@ import (
 // renderOperator generates the component for a SpinnakerService. The component itself copies the namespace from the
 // SpinnakerService, and covers every layout of Clouddriver.
 func (p *plan) renderOperator(files fileSet) error {
-	if err := p.add(files, componentDir, operator.Files, "spinnakerservice"); err != nil {
+	if err := p.addEmbeddedFiles(files, componentDir, operator.Files, "spinnakerservice"); err != nil {
 		return err
 	}
-	component := files[componentDir+"/"+kustomization].root()
+	component := files[componentDir+"/"+kustomizationFile].root()
 	profiles := child(files[componentDir+"/profile.yml"].root(), "spec", "spinnakerConfig", "profiles")
 	p.keepLargerHeaderLimits(child(profiles, "spinnaker"))
 	editPatch := p.editPod
@@ -35,16 +35,16 @@ func (p *plan) renderOperator(files fileSet) error {
 	} else {
 		p.editAgentService(files[componentDir+"/service.yml"].root())
 	}
-	if p.pluginsPath != "" || p.live != nil {
+	if p.pluginsPath != "" || p.deployedSpinnaker != nil {
 		// Halyard sets no plugin directory for some Spinnaker versions.
-		set(ensure(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
-			scalar(p.pluginsDirectory()))
+		setKey(ensureMapping(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
+			scalarNode(p.pluginsDirectory()))
 	}
 
 	var err error
 	edit := func(patch *yaml.Node) {
 		editPatch(podSpec(patch))
-		p.moveJar(podSpec(patch))
+		p.remountPluginJar(podSpec(patch))
 	}
 	for _, name := range files.names() {
 		if len(files[name].documents) == 0 {
@@ -53,9 +53,9 @@ func (p *plan) renderOperator(files fileSet) error {
 		switch object := files[name].root(); {
 		case child(object, "kind") == nil && podSpec(object) != nil:
 			edit(object)
-		case text(object, "kind") == configMapKind:
-			for _, patch := range entries(child(object, "data")) {
-				err = cmp.Or(err, editEmbedded(patch, edit))
+		case scalarAt(object, "kind") == configMapKind:
+			for _, patch := range mappingEntries(child(object, "data")) {
+				err = cmp.Or(err, editYAMLString(patch, edit))
 			}
 		}
 	}
@@ -63,15 +63,15 @@ func (p *plan) renderOperator(files fileSet) error {
 }
 
 // moveJar mounts the plugin in the user's plugin directory, if the component does not mount it there.
-func (p *plan) moveJar(pod *yaml.Node) {
+func (p *plan) remountPluginJar(pod *yaml.Node) {
 	if p.pluginsPath == "" {
 		return
 	}
-	for _, container := range items(child(pod, "containers")) {
-		mounts := items(child(container, "volumeMounts"))
-		i := slices.IndexFunc(mounts, func(mount *yaml.Node) bool { return text(mount, "subPath") == pluginJar })
+	for _, container := range listItems(child(pod, "containers")) {
+		mounts := listItems(child(container, "volumeMounts"))
+		i := slices.IndexFunc(mounts, func(mount *yaml.Node) bool { return scalarAt(mount, "subPath") == pluginJar })
 		if i >= 0 && !slices.ContainsFunc(mounts, func(mount *yaml.Node) bool {
-			return text(mount, "mountPath") == path.Join(p.pluginsPath, pluginJar)
+			return scalarAt(mount, "mountPath") == path.Join(p.pluginsPath, pluginJar)
 		}) {
 			mounts[i] = jarMount(p.pluginsPath)
 		}
@@ -82,15 +82,16 @@ func (p *plan) moveJar(pod *yaml.Node) {
 // It returns the patch for Clouddriver's pod, which has the volume for the plugin's certificate.
 func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.Node, error) {
 	source := fileSet{}
-	if err := p.add(source, "", operator.Files, "kustomize-bridges"); err != nil {
+	if err := p.addEmbeddedFiles(source, "", operator.Files, "kustomize-bridges"); err != nil {
 		return nil, err
 	}
 	files[componentDir+"/bridges.yml"] = source["bridges.yml"]
 	p.editResources(source["bridges.yml"])
-	putItem(files[componentDir+"/"+kustomization].root(), "resources", scalar("bridges.yml"))
+	putItem(files[componentDir+"/"+kustomizationFile].root(), "resources", scalarNode("bridges.yml"))
 
 	plugin := []string{"spinnaker", "extensibility", "plugins", "Fairlead.Bridge"}
-	set(child(profile, plugin...), "config", child(child(source["files/clouddriver.yml"].root(), plugin...), "config"))
+	setKey(child(profile, plugin...), "config", child(child(source["files/clouddriver.yml"].root(), plugin...),
+		"config"))
 	return podSpec(source["deployment.yml"].root()), nil
 }
 
@@ -98,15 +99,15 @@ func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.No
 func removeSidecar(pod, standalone *yaml.Node) {
 	const certificate = "fairlead-certificate"
 	removeItems(pod, "containers", bridgeContainer)
-	remove(pod, "topologySpreadConstraints")
+	removeKeys(pod, "topologySpreadConstraints")
 	if child(pod, "volumes") != nil {
 		removeItems(pod, "volumes", keySecret, "fairlead-config")
-		putItem(pod, "volumes", clone(findItem(child(standalone, "volumes"), certificate)))
+		putItem(pod, "volumes", cloneNode(findItem(child(standalone, "volumes"), certificate)))
 	}
 	mount := findItem(child(findItem(child(standalone, "containers"), "clouddriver"), "volumeMounts"), certificate)
-	for _, container := range items(child(pod, "containers")) {
+	for _, container := range listItems(child(pod, "containers")) {
 		if strings.HasPrefix(itemName(container), "clouddriver") {
-			putItem(container, "volumeMounts", clone(mount))
+			putItem(container, "volumeMounts", cloneNode(mount))
 		}
 	}
 }

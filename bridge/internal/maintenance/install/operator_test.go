@@ -32,7 +32,7 @@ spec:
 // applyPatches applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
 func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 	t.Helper()
-	patches, _, err := unstructured.NestedStringSlice(objects.find(serviceKind, "spinnaker").Object,
+	patches, _, err := unstructured.NestedStringSlice(objects.find(spinnakerServiceKind, "spinnaker").Object,
 		"spec", "kustomize", "clouddriver", "deployment", "patchesStrategicMerge")
 	must.NoError(t, err)
 	deployment := halyardService(t, "delivery", "clouddriver", "")[:1]
@@ -51,11 +51,11 @@ func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
 	d := applyPatches(t, objects)
 	bridge := findContainer(d, bridgeContainer)
 	expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordVariable), "password-from-profile")
-	expectEqual(t, "address", variable(bridge, advertiseVariable), "spin-clouddriver-grpc.delivery.svc:9091")
+	expectEqual(t, "address", literalEnvValue(bridge, advertiseAddressVariable), "spin-clouddriver-grpc.delivery.svc:9091")
 	expectEqual(t, "IDs", fmt.Sprint(*bridge.SecurityContext.RunAsUser, *d.Spec.Template.Spec.SecurityContext.FSGroup),
 		"2000 4000")
 	expectEqual(t, "volume of the jar", volumeAt(d, "/plugins/"+pluginJar), pluginContainer)
-	expectContains(t, toYAML(t, objects.find(serviceKind, "spinnaker")), "max-http-request-header-size: 1MB",
+	expectContains(t, toYAML(t, objects.find(spinnakerServiceKind, "spinnaker")), "max-http-request-header-size: 1MB",
 		"max-http-header-size: 256KB")
 	for _, object := range objects {
 		expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "delivery")
@@ -63,7 +63,7 @@ func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
 }
 
 func TestOperator_SurvivesAPatchThatReplacesTheList(t *testing.T) {
-	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{kustomization: `resources: [service.yml]
+	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{kustomizationFile: `resources: [service.yml]
 patches:
   - patch: |
       apiVersion: spinnaker.io/v1alpha2
@@ -86,13 +86,14 @@ func TestOperator_RunsStandaloneBridges(t *testing.T) {
 	d := applyPatches(t, objects)
 	expectEqual(t, "containers", len(d.Spec.Template.Spec.Containers), 1)
 	expectEqual(t, "certificate", *mountedSecretKey(d, mainContainer(d), "/etc/fairlead-plugin/tls.crt"),
-		secretKey{pluginCertSecret, "tls.crt"})
+		secretKeyRef{pluginCertSecret, "tls.crt"})
 	expectEqual(t, "index of the key's volume", volumeIndex(d, keySecret), -1)
-	expectContains(t, toYAML(t, objects.find(serviceKind, "spinnaker")), "bridge: https://fairlead-bridge:9092")
+	expectContains(t, toYAML(t, objects.find(spinnakerServiceKind, "spinnaker")),
+		"bridge: https://fairlead-bridge:9092")
 	bridges, bridge := bridgeOf(t, objects, "fairlead-bridge")
 	expectEqual(t, "namespace", bridges.Namespace, "delivery")
-	expectEqual(t, "Fiat", variable(bridge, fiatVariable), "http://spin-fiat:7003")
-	if objects.find("Service", sidecarService) != nil {
+	expectEqual(t, "Fiat", literalEnvValue(bridge, fiatVariable), "http://spin-fiat:7003")
+	if objects.find("Service", sidecarServiceName) != nil {
 		t.Error("the output has the sidecar's Service")
 	}
 }

@@ -135,7 +135,7 @@ func (o *Options) validateDatabase() error {
 		// No message quotes the DSN, because it may contain a password.
 		switch dsn, err := mysql.ParseDSN(o.DatabaseDSN); {
 		case err == nil && dsn.Passwd != "" && !strings.Contains(o.DatabaseDSN, "://"):
-			return invalidf("--database-dsn: must not contain a password; " + passwordFix)
+			return invalidf("--database-dsn: must not contain a password; " + passwordFlagsHint)
 		case err != nil || dsn.Passwd != "" || dsn.User == "" || dsn.DBName == "" || dsn.Net != "tcp":
 			return invalidf("--database-dsn: invalid DSN; use the format %s", dsnFormat)
 		}
@@ -165,13 +165,13 @@ func isHost(name string) bool {
 }
 
 // secretKey refers to one key of a Secret in Spinnaker's namespace.
-type secretKey struct{ secret, key string }
+type secretKeyRef struct{ secret, key string }
 
-func (s secretKey) String() string { return "key " + s.key + " of Secret " + s.secret }
+func (s secretKeyRef) String() string { return "key " + s.key + " of Secret " + s.secret }
 
-func parseSecretKey(text string) (secretKey, bool) {
+func parseSecretKey(text string) (secretKeyRef, bool) {
 	secret, key, _ := strings.Cut(text, "/")
-	return secretKey{secret, key},
+	return secretKeyRef{secret, key},
 		len(validation.IsDNS1123Subdomain(secret)) == 0 && len(validation.IsConfigMapKey(key)) == 0
 }
 

@@ -22,41 +22,41 @@ const (
 	kustomizePluginsPath = "/opt/clouddriver/lib/plugins"
 
 	// imageUser is the user in Clouddriver's images.
-	imageUser = 10111
+	defaultClouddriverUID = 10111
 )
 
 // plan holds everything that the output depends on.
 type plan struct {
 	Options
-	base base
+	base baseConfig
 	// cluster and live are nil offline.
-	cluster *cluster
-	live    *spinnaker
+	cluster           *clusterReader
+	deployedSpinnaker *spinnakerInstallation
 	// previous is nil on a first install, and offline.
-	previous *previousBridge
-	read     dataReader
+	previousBridge *previousBridge
+	readData       dataReader
 
 	// platform is the tool that installed Spinnaker. It is never Standalone.
 	platform   Method
 	standalone bool
 	namespace  string
 	// spinnaker is nil if neither the base nor the cluster has Deployments. config is nil if there is neither.
-	spinnaker    *spinnaker
-	config       *springConfig
-	configSource string
+	spinnaker         *spinnakerInstallation
+	clouddriverConfig *springConfig
+	configSource      string
 
-	services []string
+	clouddriverServices []string
 	// pluginsPath is empty unless the user has a plugin directory that Fairlead must share.
 	pluginsPath string
 	openShift   bool
 	// user, group and fsGroup are nil unless Clouddriver's pod sets them.
-	user, group, fsGroup *int64
-	fiatURL, pullSecret  string
+	runAsUser, runAsGroup, fsGroup *int64
+	fiatURL, pullSecret            string
 	// bridgeConfig is nil if the output has the default configuration.
 	bridgeConfig []byte
 	key          encryptionKey
-	database     database
-	agents       agentAccess
+	database     databaseSettings
+	agentAccess  agentAccess
 
 	result Result
 	// prerequisites are the steps that precede the apply.
@@ -77,14 +77,14 @@ func newPlan(ctx context.Context, options Options) (p *plan, err error) {
 		func() error { return p.resolveKey(ctx) },
 		p.resolveDatabase,
 		func() error { return p.resolveUser(ctx) },
-		p.resolveSettings,
+		p.resolveRemainingSettings,
 		func() error { return p.resolveAgentAccess(ctx) },
 	} {
 		if err := step(); err != nil {
 			return nil, err
 		}
-		if p.config != nil && p.config.err != nil {
-			return nil, p.config.err
+		if p.clouddriverConfig != nil && p.clouddriverConfig.err != nil {
+			return nil, p.clouddriverConfig.err
 		}
 	}
 	return p, nil
@@ -135,17 +135,19 @@ func (p *plan) resolveNamespace(ctx context.Context) (err error) {
 		source = "--base"
 	}
 	if p.Cluster != nil {
-		if p.cluster, err = newCluster(p.Cluster); err != nil {
+		if p.cluster, err = newClusterReader(p.Cluster); err != nil {
 			return err
 		}
 		selected := p.namespace != ""
-		if p.live, err = p.cluster.locate(ctx, cmp.Or(p.namespace, p.Cluster.Namespace), selected); err != nil {
+		if p.deployedSpinnaker, err = p.cluster.locateSpinnaker(ctx, cmp.Or(p.namespace, p.Cluster.Namespace),
+			selected); err != nil {
 			return err
 		}
 		if !selected {
-			p.namespace, source = p.live.primary().Namespace, "Deployment "+p.live.primary().Name
+			p.namespace, source = p.deployedSpinnaker.primaryClouddriver().Namespace, "Deployment "+
+				p.deployedSpinnaker.primaryClouddriver().Name
 		}
-		p.previous = findPreviousBridge(p.live)
+		p.previousBridge = findPreviousBridge(p.deployedSpinnaker)
 		p.result.Context = p.Cluster.Context
 	}
 	if p.namespace == "" {
@@ -163,9 +165,9 @@ func (p *plan) resolveMethod() error {
 	if p.Method != "" && p.Method != Standalone {
 		p.platform, source = p.Method, "--method"
 	}
-	if p.live != nil {
-		d := p.live.primary()
-		detected := installedWith(d)
+	if p.deployedSpinnaker != nil {
+		d := p.deployedSpinnaker.primaryClouddriver()
+		detected := detectInstallMethod(d)
 		// A kustomization may hold manifests that Halyard once generated, with Halyard's labels.
 		exported := detected == Halyard && p.base.platform == Kustomize
 		if p.platform != "" && p.platform != detected && !exported {
@@ -190,11 +192,11 @@ func (p *plan) resolveMethod() error {
 	case p.Method == Standalone:
 		p.standalone = true
 		p.recordSetting("Bridges", "standalone Deployment", "--method")
-	case p.Method == "" && p.previous.isStandalone():
+	case p.Method == "" && p.previousBridge.isStandalone():
 		p.standalone = true
-		p.recordSetting("Bridges", "standalone Deployment", previousSource)
+		p.recordSetting("Bridges", "standalone Deployment", previousBridgeSource)
 	}
-	if p.previous != nil && p.previous.isStandalone() != p.standalone {
+	if p.previousBridge != nil && p.previousBridge.isStandalone() != p.standalone {
 		p.warn("The new bridges have a different Service from the installed ones. Point agents at the new Service, " +
 			"and delete the resources of the installed bridges afterward.")
 	}
@@ -205,24 +207,24 @@ func (p *plan) resolveMethod() error {
 // the output also applies the base. For the other methods, only the cluster has the generated profiles.
 func (p *plan) readConfig(ctx context.Context) (err error) {
 	cache := map[objectRef]map[string][]byte{}
-	p.read = func(ref objectRef) (data map[string][]byte, err error) {
-		if data, ok := p.base.data[ref]; ok || p.cluster == nil {
+	p.readData = func(ref objectRef) (data map[string][]byte, err error) {
+		if data, ok := p.base.secretsAndConfigMaps[ref]; ok || p.cluster == nil {
 			return data, nil
 		}
 		if cache[ref] == nil {
-			cache[ref], err = p.cluster.data(ctx, p.namespace, ref)
+			cache[ref], err = p.cluster.getData(ctx, p.namespace, ref)
 		}
 		return cache[ref], err
 	}
-	p.spinnaker, p.configSource = cmp.Or(p.base.spinnaker, p.live), p.Base
-	if p.spinnaker != nil && p.spinnaker == p.live {
+	p.spinnaker, p.configSource = cmp.Or(p.base.spinnaker, p.deployedSpinnaker), p.Base
+	if p.spinnaker != nil && p.spinnaker == p.deployedSpinnaker {
 		p.configSource = fmt.Sprintf("namespace %q", p.namespace)
 	}
 	switch {
 	case p.spinnaker != nil:
-		p.config, err = readWorkload(p.spinnaker.primary(), p.read)
+		p.clouddriverConfig, err = readDeploymentConfig(p.spinnaker.primaryClouddriver(), p.readData)
 	case p.base.hal != nil:
-		p.config, err = p.base.hal.springConfig(p.read)
+		p.clouddriverConfig, err = p.base.hal.springConfig(p.readData)
 	}
 	return err
 }
@@ -231,31 +233,33 @@ func (p *plan) resolveServices() error {
 	source := p.configSource
 	switch {
 	case p.base.hal != nil:
-		p.services, source = p.base.hal.services(), "--base"
+		p.clouddriverServices, source = p.base.hal.services(), "--base"
 	case p.spinnaker != nil:
 		for _, d := range p.spinnaker.clouddrivers {
-			p.services = append(p.services, serviceName(d))
+			p.clouddriverServices = append(p.clouddriverServices, serviceName(d))
 		}
 	case p.Split == nil:
-		p.services = []string{"clouddriver"}
+		p.clouddriverServices = []string{"clouddriver"}
 		if p.platform != Operator { // The operator's component handles both layouts.
 			p.recordDefault("Clouddriver", "not split", "--split-clouddriver")
 		}
 		return nil
 	case *p.Split:
-		p.services, source = splitServices(), "--split-clouddriver"
+		p.clouddriverServices, source = splitClouddriverServices(), "--split-clouddriver"
 	default:
-		p.services, source = []string{"clouddriver"}, "--split-clouddriver"
+		p.clouddriverServices, source = []string{"clouddriver"}, "--split-clouddriver"
 	}
 	if p.Split != nil && *p.Split != p.isSplit() {
 		return invalidf("--split-clouddriver=%t does not match %s, which has the services %s; omit the flag", *p.Split,
-			source, strings.Join(p.services, ", "))
+			source, strings.Join(p.clouddriverServices, ", "))
 	}
-	p.recordSetting("Clouddriver", strings.Join(p.services, ", "), source)
+	p.recordSetting("Clouddriver", strings.Join(p.clouddriverServices, ", "), source)
 	return nil
 }
 
-func (p *plan) isSplit() bool { return len(p.services) > 1 || p.services[0] != "clouddriver" }
+func (p *plan) isSplit() bool {
+	return len(p.clouddriverServices) > 1 || p.clouddriverServices[0] != "clouddriver"
+}
 
 func (p *plan) resolveUser(ctx context.Context) (err error) {
 	const setting = "User ID"
@@ -274,27 +278,29 @@ func (p *plan) resolveUser(ctx context.Context) (err error) {
 	}
 	switch {
 	case p.spinnaker != nil:
-		d := p.spinnaker.primary()
+		d := p.spinnaker.primaryClouddriver()
 		pod := cmp.Or(d.Spec.Template.Spec.SecurityContext, &corev1.PodSecurityContext{})
 		container := cmp.Or(mainContainer(d).SecurityContext, &corev1.SecurityContext{})
-		p.user, p.group = cmp.Or(container.RunAsUser, pod.RunAsUser), cmp.Or(container.RunAsGroup, pod.RunAsGroup)
+		p.runAsUser, p.runAsGroup = cmp.Or(container.RunAsUser, pod.RunAsUser), cmp.Or(container.RunAsGroup,
+			pod.RunAsGroup)
 		p.fsGroup, source = pod.FSGroup, "Deployment "+d.Name
 	case p.base.hal != nil:
-		settings := child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "securityContext")
-		p.user, p.fsGroup = parseID(text(settings, "runAsUser")), parseID(text(settings, "fsGroup"))
+		settings := child(rootNode(p.base.hal.serviceSettings[p.clouddriverServices[0]]), "kubernetes",
+			"securityContext")
+		p.runAsUser, p.fsGroup = parseID(scalarAt(settings, "runAsUser")), parseID(scalarAt(settings, "fsGroup"))
 		source = "service settings in --base"
 	}
 	switch {
-	case p.user != nil && *p.user != 0:
-		p.recordSetting(setting, strconv.FormatInt(*p.user, 10), source)
-	case p.user != nil:
+	case p.runAsUser != nil && *p.runAsUser != 0:
+		p.recordSetting(setting, strconv.FormatInt(*p.runAsUser, 10), source)
+	case p.runAsUser != nil:
 		// Fairlead's containers never run as root, and a Clouddriver that does can read their files.
-		p.user, p.group = nil, nil
-		p.recordSetting(setting, strconv.Itoa(imageUser), "Clouddriver runs as root")
+		p.runAsUser, p.runAsGroup = nil, nil
+		p.recordSetting(setting, strconv.Itoa(defaultClouddriverUID), "Clouddriver runs as root")
 	case p.cluster != nil || p.OpenShift != nil:
-		p.recordSetting(setting, strconv.Itoa(imageUser), "the default of Clouddriver's images")
+		p.recordSetting(setting, strconv.Itoa(defaultClouddriverUID), "the default of Clouddriver's images")
 	default:
-		p.recordDefault(setting, strconv.Itoa(imageUser), "--openshift")
+		p.recordDefault(setting, strconv.Itoa(defaultClouddriverUID), "--openshift")
 	}
 	return nil
 }
@@ -308,14 +314,14 @@ func parseID(text string) *int64 {
 }
 
 // resolveSettings resolves Fiat's URL, the plugin directory, the pull secret and the bridge configuration.
-func (p *plan) resolveSettings() error {
-	fiat := property{text: p.FiatURL, origin: "--fiat-url"}
+func (p *plan) resolveRemainingSettings() error {
+	fiat := springProperty{text: p.FiatURL, origin: "--fiat-url"}
 	if fiat.text == "" {
-		fiat = property{text: p.previous.variable(fiatVariable), origin: previousSource}
+		fiat = springProperty{text: p.previousBridge.envValue(fiatVariable), origin: previousBridgeSource}
 	}
-	if fiat.text == "" && p.config != nil {
-		if fiat = p.config.get("services.fiat.baseUrl"); p.config.err != nil {
-			return fmt.Errorf("%w; pass --fiat-url", p.config.err)
+	if fiat.text == "" && p.clouddriverConfig != nil {
+		if fiat = p.clouddriverConfig.get("services.fiat.baseUrl"); p.clouddriverConfig.err != nil {
+			return fmt.Errorf("%w; pass --fiat-url", p.clouddriverConfig.err)
 		}
 	}
 	if p.fiatURL = fiat.text; p.fiatURL != "" {
@@ -327,24 +333,24 @@ func (p *plan) resolveSettings() error {
 		p.recordDefault("Fiat", p.fiatURL, "--fiat-url")
 	}
 
-	plugins := property{text: p.PluginsRootPath, origin: "--plugins-root-path"}
-	if plugins.text == "" && p.config != nil {
-		if plugins = p.config.get("spinnaker.extensibility.plugins-root-path"); p.config.err != nil {
-			return fmt.Errorf("%w; pass --plugins-root-path", p.config.err)
+	plugins := springProperty{text: p.PluginsRootPath, origin: "--plugins-root-path"}
+	if plugins.text == "" && p.clouddriverConfig != nil {
+		if plugins = p.clouddriverConfig.get("spinnaker.extensibility.plugins-root-path"); p.clouddriverConfig.err != nil {
+			return fmt.Errorf("%w; pass --plugins-root-path", p.clouddriverConfig.err)
 		}
 	}
 	if plugins.text != "" {
 		// Clouddriver's images have no working directory, so a relative path starts at the root.
 		p.pluginsPath = path.Join("/", plugins.text)
 		p.recordSetting("Plugin directory", p.pluginsPath, plugins.origin)
-	} else if p.config == nil {
+	} else if p.clouddriverConfig == nil {
 		p.recordDefault("Plugin directory", p.pluginsDirectory(), "--plugins-root-path")
 	}
 
 	if p.pullSecret = p.ImagePullSecret; p.pullSecret != "" {
 		p.recordSetting("Image pull secret", p.pullSecret, "--image-pull-secret")
-	} else if p.pullSecret = p.previous.variable(pullSecretVariable); p.pullSecret != "" {
-		p.recordSetting("Image pull secret", p.pullSecret, previousSource)
+	} else if p.pullSecret = p.previousBridge.envValue(pullSecretVariable); p.pullSecret != "" {
+		p.recordSetting("Image pull secret", p.pullSecret, previousBridgeSource)
 	}
 	return p.resolveBridgeConfig()
 }
@@ -359,12 +365,12 @@ func (p *plan) pluginsDirectory() string {
 
 // warnAboutHiddenPlugins is for outputs that mount an empty volume at the plugin directory.
 func (p *plan) warnAboutHiddenPlugins() {
-	if p.config == nil {
+	if p.clouddriverConfig == nil {
 		return
 	}
-	for _, key := range p.config.keys("spinnaker.extensibility.plugins") {
-		if strings.HasSuffix(key, "enabled") && !strings.Contains(key, foldKey("Fairlead.Bridge")) &&
-			p.config.probe().isTrue(key) {
+	for _, key := range p.clouddriverConfig.keysWithPrefix("spinnaker.extensibility.plugins") {
+		if strings.HasSuffix(key, "enabled") && !strings.Contains(key, normalizeKey("Fairlead.Bridge")) &&
+			p.clouddriverConfig.ignoringErrors().isTrue(key) {
 			p.warn("Clouddriver has other plugins, and will load plugins from a new volume at %s. Plugins that it "+
 				"downloads keep working. Plugins in its image must be copied there by an init container.",
 				p.pluginsDirectory())
@@ -385,7 +391,7 @@ func (p *plan) resolveBridgeConfig() (err error) {
 		p.recordSetting(setting, p.BridgeConfig, "--bridge-config")
 		return nil
 	}
-	data, err := p.read(objectRef{configMapKind, bridgeConfigMap})
+	data, err := p.readData(objectRef{configMapKind, bridgeConfigMap})
 	if p.bridgeConfig = data[bridgeConfigFile]; p.bridgeConfig != nil {
 		p.recordSetting(setting, "copied unchanged", "ConfigMap "+bridgeConfigMap)
 	} else if p.cluster == nil {

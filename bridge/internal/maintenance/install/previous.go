@@ -9,21 +9,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-const previousSource = "the installed bridge"
+const previousBridgeSource = "the installed bridge"
 
 // The environment variables of the bridge that depend on the installation.
 const (
-	dsnVariable            = "FAIRLEAD_DATABASE_DSN"
-	passwordVariable       = "FAIRLEAD_DATABASE_PASSWORD_FILE"
-	caVariable             = "FAIRLEAD_DATABASE_CA_FILE"
-	tableNamespaceVariable = "FAIRLEAD_CACHE_TABLE_NAMESPACE"
-	fiatVariable           = "FAIRLEAD_FIAT_URL"
-	listenVariable         = "FAIRLEAD_AGENTS_ADDRESS"
-	advertiseVariable      = "FAIRLEAD_AGENTS_ADVERTISE"
-	tlsNamesVariable       = "FAIRLEAD_AGENTS_TLS_NAMES"
-	pluginNamesVariable    = "FAIRLEAD_PLUGIN_TLS_NAMES"
-	registryVariable       = "FAIRLEAD_AGENTS_REGISTRY"
-	pullSecretVariable     = "FAIRLEAD_AGENTS_IMAGE_PULL_SECRET"
+	dsnVariable              = "FAIRLEAD_DATABASE_DSN"
+	passwordVariable         = "FAIRLEAD_DATABASE_PASSWORD_FILE"
+	caVariable               = "FAIRLEAD_DATABASE_CA_FILE"
+	tableNamespaceVariable   = "FAIRLEAD_CACHE_TABLE_NAMESPACE"
+	fiatVariable             = "FAIRLEAD_FIAT_URL"
+	listenAddressVariable    = "FAIRLEAD_AGENTS_ADDRESS"
+	advertiseAddressVariable = "FAIRLEAD_AGENTS_ADVERTISE"
+	tlsNamesVariable         = "FAIRLEAD_AGENTS_TLS_NAMES"
+	pluginNamesVariable      = "FAIRLEAD_PLUGIN_TLS_NAMES"
+	registryVariable         = "FAIRLEAD_AGENTS_REGISTRY"
+	pullSecretVariable       = "FAIRLEAD_AGENTS_IMAGE_PULL_SECRET"
 )
 
 // previousBridge is a bridge that already runs in the cluster. An upgrade keeps its settings unless a flag overrides
@@ -33,7 +33,7 @@ type previousBridge struct {
 	container  *corev1.Container
 }
 
-func findPreviousBridge(s *spinnaker) *previousBridge {
+func findPreviousBridge(s *spinnakerInstallation) *previousBridge {
 	if s == nil {
 		return nil
 	}
@@ -51,39 +51,39 @@ func findPreviousBridge(s *spinnaker) *previousBridge {
 
 func (b *previousBridge) isStandalone() bool { return b != nil && clouddriverRank(b.deployment) < 0 }
 
-func (b *previousBridge) variable(name string) string {
+func (b *previousBridge) envValue(name string) string {
 	if b == nil {
 		return ""
 	}
-	return variable(b.container, name)
+	return literalEnvValue(b.container, name)
 }
 
 // dsn returns the bridge's DSN, or "" if the DSN contains a password and therefore must not be copied.
 func (b *previousBridge) dsn() string {
-	if dsn, err := mysql.ParseDSN(b.variable(dsnVariable)); err != nil || dsn.Passwd != "" {
+	if dsn, err := mysql.ParseDSN(b.envValue(dsnVariable)); err != nil || dsn.Passwd != "" {
 		return ""
 	}
-	return b.variable(dsnVariable)
+	return b.envValue(dsnVariable)
 }
 
 // file returns the key of the Secret that supplies the file that a variable names.
-func (b *previousBridge) file(name string) *secretKey {
-	if b.variable(name) == "" {
+func (b *previousBridge) secretKeyForFileVariable(name string) *secretKeyRef {
+	if b.envValue(name) == "" {
 		return nil
 	}
-	return mountedSecretKey(b.deployment, b.container, b.variable(name))
+	return mountedSecretKey(b.deployment, b.container, b.envValue(name))
 }
 
 // warnAboutDroppedVariables lists the variables that the user added to the installed bridge.
 func (p *plan) warnAboutDroppedVariables(files fileSet) {
-	if p.previous == nil {
+	if p.previousBridge == nil {
 		return
 	}
 	// Only a sidecar needs these variables, and the command generates them.
 	sidecarVariables := []string{"FAIRLEAD_PLUGIN_SECRET_FILE", "FAIRLEAD_PLUGIN_OUTLIVE"}
 	var dropped []string
-	for _, e := range p.previous.container.Env {
-		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.mentions(e.Name) &&
+	for _, e := range p.previousBridge.container.Env {
+		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.containsText(e.Name) &&
 			!slices.Contains(sidecarVariables, e.Name) {
 			dropped = append(dropped, e.Name)
 		}

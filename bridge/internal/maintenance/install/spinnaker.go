@@ -23,19 +23,19 @@ const (
 )
 
 // splitServices returns the services of a split Clouddriver. The first one runs operations, so agents connect to it.
-func splitServices() []string {
+func splitClouddriverServices() []string {
 	return []string{"clouddriver-rw", "clouddriver-caching", "clouddriver-ro", "clouddriver-ro-deck"}
 }
 
 // clouddriverRank orders Clouddriver's services, starting with the one that agents connect to. It returns -1 for
 // other services.
 func clouddriverRank(d *appsv1.Deployment) int {
-	return slices.Index(slices.Insert(splitServices(), 1, "clouddriver"), serviceName(d))
+	return slices.Index(slices.Insert(splitClouddriverServices(), 1, "clouddriver"), serviceName(d))
 }
 
 // serviceName returns the name of the Spinnaker service that a Deployment runs, such as "gate" or "clouddriver-rw".
 func serviceName(d *appsv1.Deployment) string {
-	if name := strings.TrimPrefix(d.Name, "spin-"); slices.Contains(splitServices(), name) {
+	if name := strings.TrimPrefix(d.Name, "spin-"); slices.Contains(splitClouddriverServices(), name) {
 		return name
 	}
 	return cmp.Or(d.Spec.Template.Labels[nameLabel], strings.TrimPrefix(d.Name, "spin-"))
@@ -66,15 +66,15 @@ func findContainer(d *appsv1.Deployment, name string) *corev1.Container {
 }
 
 // spinnaker is the Deployments of one installation, from the cluster or from a built kustomization.
-type spinnaker struct {
+type spinnakerInstallation struct {
 	deployments []appsv1.Deployment
 	// clouddrivers is not empty. Agents connect to the first one.
 	clouddrivers []*appsv1.Deployment
 }
 
 // findSpinnaker returns nil if no Deployment runs Clouddriver. location describes the Deployments in errors.
-func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnaker, error) {
-	s := &spinnaker{deployments: deployments}
+func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnakerInstallation, error) {
+	s := &spinnakerInstallation{deployments: deployments}
 	for i := range deployments {
 		if clouddriverRank(&deployments[i]) >= 0 {
 			s.clouddrivers = append(s.clouddrivers, &deployments[i])
@@ -89,7 +89,7 @@ func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnaker
 	for i, d := range s.clouddrivers[1:] {
 		previous := s.clouddrivers[i]
 		if clouddriverRank(d) == clouddriverRank(previous) || d.Namespace != previous.Namespace ||
-			installedWith(d) != installedWith(previous) {
+			detectInstallMethod(d) != detectInstallMethod(previous) {
 			return nil, fmt.Errorf("found several Spinnaker installations in %s (Deployments %s and %s); remove one, "+
 				"or pass --offline with a --base that contains only one", location, previous.Name, d.Name)
 		}
@@ -97,13 +97,15 @@ func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnaker
 	return s, nil
 }
 
-func (s *spinnaker) primary() *appsv1.Deployment { return s.clouddrivers[0] }
+func (s *spinnakerInstallation) primaryClouddriver() *appsv1.Deployment { return s.clouddrivers[0] }
 
 // installedWith returns the tool that created a Deployment. The operators run Halyard, and own what it generates.
-func installedWith(d *appsv1.Deployment) Method {
+func detectInstallMethod(d *appsv1.Deployment) Method {
 	managedBy := d.Labels[managedByLabel]
 	switch {
-	case slices.ContainsFunc(d.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == serviceKind }),
+	case slices.ContainsFunc(d.OwnerReferences, func(r metav1.OwnerReference) bool {
+		return r.Kind == spinnakerServiceKind
+	}),
 		managedBy == "spinnaker-operator":
 		return Operator
 	case managedBy == "halyard":
@@ -113,7 +115,8 @@ func installedWith(d *appsv1.Deployment) Method {
 }
 
 // locate finds Spinnaker in the cluster. If the namespace was not selected, locate searches all namespaces.
-func (c *cluster) locate(ctx context.Context, namespace string, selected bool) (*spinnaker, error) {
+func (c *clusterReader) locateSpinnaker(ctx context.Context, namespace string, selected bool) (*spinnakerInstallation,
+	error) {
 	if !selected {
 		namespaces, err := c.spinnakerNamespaces(ctx)
 		switch {
@@ -121,12 +124,12 @@ func (c *cluster) locate(ctx context.Context, namespace string, selected bool) (
 			return nil, err
 		case len(namespaces) > 1:
 			return nil, invalidf("found Spinnaker in several namespaces of context %q (%s); select one with --namespace",
-				c.context, strings.Join(namespaces, ", "))
+				c.contextName, strings.Join(namespaces, ", "))
 		case len(namespaces) == 1:
 			namespace = namespaces[0]
 		}
 	}
-	deployments, err := c.deployments(ctx, namespace)
+	deployments, err := c.listDeployments(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -144,11 +147,11 @@ func (c *cluster) locate(ctx context.Context, namespace string, selected bool) (
 		fix = "pass --namespace with a namespace that has one: " + strings.Join(namespaces, ", ")
 	}
 	return nil, errorf(NotFound, "no Spinnaker found in namespace %q of context %q (no Clouddriver Deployment); %s",
-		namespace, c.context, fix)
+		namespace, c.contextName, fix)
 }
 
-func (c *cluster) spinnakerNamespaces(ctx context.Context) ([]string, error) {
-	deployments, err := c.deployments(ctx, "")
+func (c *clusterReader) spinnakerNamespaces(ctx context.Context) ([]string, error) {
+	deployments, err := c.listDeployments(ctx, "")
 	var namespaces []string
 	for _, d := range deployments {
 		namespaces = append(namespaces, d.Namespace)

@@ -22,12 +22,12 @@ const (
 )
 
 // property is a value in Clouddriver's configuration.
-type property struct {
+type springProperty struct {
 	text string
 	// origin names the file or variable that holds the value.
 	origin string
 	// secret is set if the whole value is a key of a Secret. In that case, text is empty until the Secret is read.
-	secret *secretKey
+	secret *secretKeyRef
 }
 
 // profileFile is a file in Clouddriver's configuration directory.
@@ -41,28 +41,30 @@ type profileFile struct {
 // The first failed lookup sets err, so callers can read several settings and check once.
 type springConfig struct {
 	// overrides are environment variables and system properties, which take precedence over files.
-	overrides map[string]property
-	files     map[string]property
-	read      dataReader
-	expanded  int
-	err       error
+	overrides        map[string]springProperty
+	fileProperties   map[string]springProperty
+	readData         dataReader
+	placeholderCount int
+	err              error
 }
 
 // foldKey maps the spellings that Spring treats as equal to one key: sql.table-namespace, SQL_TABLENAMESPACE.
-func foldKey(key string) string {
+func normalizeKey(key string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "", ".", "").Replace(key))
 }
 
 // newSpringConfig loads files, whose keys are paths relative to the configuration directory.
-func newSpringConfig(files map[string]profileFile, env map[string]property, read dataReader) (*springConfig, error) {
-	c := &springConfig{overrides: map[string]property{}, files: map[string]property{}, read: read}
+func newSpringConfig(files map[string]profileFile, env map[string]springProperty, read dataReader) (*springConfig,
+	error) {
+	c := &springConfig{overrides: map[string]springProperty{}, fileProperties: map[string]springProperty{},
+		readData: read}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		c.overrides[foldKey(name)] = env[name]
+		c.overrides[normalizeKey(name)] = env[name]
 	}
 	for _, name := range []string{"JAVA_TOOL_OPTIONS", "JAVA_OPTS", "CLOUDDRIVER_OPTS"} {
 		for _, option := range strings.Fields(c.get(name).text) {
 			if key, value, ok := strings.Cut(strings.Trim(option, `"'`), "="); ok && strings.HasPrefix(key, "-D") {
-				c.overrides[foldKey(key[2:])] = property{text: value, origin: "variable " + name}
+				c.overrides[normalizeKey(key[2:])] = springProperty{text: value, origin: "variable " + name}
 			}
 		}
 	}
@@ -74,7 +76,7 @@ func newSpringConfig(files map[string]profileFile, env map[string]property, read
 	profiles := strings.FieldsFunc(cmp.Or(c.get("spring.profiles.active").text, "local"),
 		func(r rune) bool { return r == ',' || r == ' ' })
 	for _, name := range profileOrder(slices.Sorted(maps.Keys(files)), profiles) {
-		if err := loadProfile(c.files, files[name], profiles); err != nil {
+		if err := loadProfile(c.fileProperties, files[name], profiles); err != nil {
 			return nil, err
 		}
 	}
@@ -107,7 +109,7 @@ func profileOrder(names, profiles []string) (ordered []string) {
 	return ordered
 }
 
-func loadProfile(into map[string]property, file profileFile, profiles []string) error {
+func loadProfile(into map[string]springProperty, file profileFile, profiles []string) error {
 	documents, err := textfile.Documents(file.origin, file.content)
 	if err != nil {
 		return fmt.Errorf("cannot parse Clouddriver's configuration: %w", err)
@@ -116,9 +118,9 @@ func loadProfile(into map[string]property, file profileFile, profiles []string) 
 		if err := yamltree.CheckAliases(document, maxYAMLValues); err != nil {
 			return fmt.Errorf("cannot parse Clouddriver's configuration: %s: %w", file.origin, err)
 		}
-		values := map[string]property{}
+		values := map[string]springProperty{}
 		flatten(values, "", document, file.origin)
-		if condition := activation(values); condition == "" || matchesProfiles(condition, profiles) {
+		if condition := activationExpression(values); condition == "" || matchesProfiles(condition, profiles) {
 			maps.Copy(into, values)
 		}
 	}
@@ -126,8 +128,9 @@ func loadProfile(into map[string]property, file profileFile, profiles []string) 
 }
 
 // activation returns the profile expression that a YAML document depends on, if any.
-func activation(values map[string]property) string {
-	return cmp.Or(values[foldKey("spring.config.activate.on-profile")].text, values[foldKey("spring.profiles")].text)
+func activationExpression(values map[string]springProperty) string {
+	return cmp.Or(values[normalizeKey("spring.config.activate.on-profile")].text,
+		values[normalizeKey("spring.profiles")].text)
 }
 
 // matchesProfiles evaluates a profile expression such as "rw | caching" or "local & !ro".
@@ -145,31 +148,31 @@ func matchesProfiles(expression string, active []string) bool {
 }
 
 // flatten stores each value of a tree under its folded path. A list becomes a comma-separated value.
-func flatten(into map[string]property, key string, n *yaml.Node, origin string) {
+func flatten(into map[string]springProperty, key string, n *yaml.Node, origin string) {
 	switch n.Kind {
 	case yaml.MappingNode:
 		entries, _ := yamltree.Keys(n, yamltree.CaseSensitive)
 		for _, entry := range entries {
-			flatten(into, key+foldKey(entry.Name.Value), entry.Value, origin)
+			flatten(into, key+normalizeKey(entry.Name.Value), entry.Value, origin)
 		}
 	case yaml.SequenceNode:
 		var items []string
 		for _, item := range n.Content {
 			items = append(items, yamltree.Resolve(item).Value)
 		}
-		into[key] = property{text: strings.Join(items, ","), origin: origin}
+		into[key] = springProperty{text: strings.Join(items, ","), origin: origin}
 	default:
 		if yamltree.IsNull(n) {
-			into[key] = property{origin: origin}
+			into[key] = springProperty{origin: origin}
 		} else {
-			into[key] = property{text: n.Value, origin: origin}
+			into[key] = springProperty{text: n.Value, origin: origin}
 		}
 	}
 }
 
 // get returns a setting with its placeholders resolved. The origin is empty if the setting does not exist.
-func (c *springConfig) get(key string) property {
-	value := c.reference(key)
+func (c *springConfig) get(key string) springProperty {
+	value := c.getWithoutReadingSecret(key)
 	if value.secret != nil {
 		value.text = c.readSecret(key, *value.secret)
 	}
@@ -177,7 +180,7 @@ func (c *springConfig) get(key string) property {
 }
 
 // probe returns a copy whose failed lookups do not affect c.
-func (c *springConfig) probe() *springConfig {
+func (c *springConfig) ignoringErrors() *springConfig {
 	copied := *c
 	return &copied
 }
@@ -185,33 +188,33 @@ func (c *springConfig) probe() *springConfig {
 func (c *springConfig) isTrue(key string) bool { return strings.EqualFold(c.get(key).text, "true") }
 
 // reference is like get, but does not read a Secret that holds the whole value.
-func (c *springConfig) reference(key string) property {
+func (c *springConfig) getWithoutReadingSecret(key string) springProperty {
 	value, _ := c.lookup(key)
 	return c.expand(key, value, 0)
 }
 
-func (c *springConfig) lookup(key string) (property, bool) {
-	if value, ok := c.overrides[foldKey(key)]; ok {
+func (c *springConfig) lookup(key string) (springProperty, bool) {
+	if value, ok := c.overrides[normalizeKey(key)]; ok {
 		return value, true
 	}
-	value, ok := c.files[foldKey(key)]
+	value, ok := c.fileProperties[normalizeKey(key)]
 	return value, ok
 }
 
 // keys returns the sorted folded keys that start with a prefix.
-func (c *springConfig) keys(prefix string) []string {
-	all := slices.AppendSeq(slices.Collect(maps.Keys(c.files)), maps.Keys(c.overrides))
+func (c *springConfig) keysWithPrefix(prefix string) []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(c.fileProperties)), maps.Keys(c.overrides))
 	slices.Sort(all)
-	return slices.DeleteFunc(all, func(key string) bool { return !strings.HasPrefix(key, foldKey(prefix)) })
+	return slices.DeleteFunc(all, func(key string) bool { return !strings.HasPrefix(key, normalizeKey(prefix)) })
 }
 
 // secretReference matches the syntax with which the operators refer to a key of a Kubernetes Secret.
-var secretReference = regexp.MustCompile(`^encrypted:k8s!(?:n:([^!]+)!k:([^!]+)|k:([^!]+)!n:([^!]+))$`)
+var secretReferencePattern = regexp.MustCompile(`^encrypted:k8s!(?:n:([^!]+)!k:([^!]+)|k:([^!]+)!n:([^!]+))$`)
 
 // expand resolves the ${NAME} and ${NAME:DEFAULT} placeholders in the value of a setting.
-func (c *springConfig) expand(setting string, value property, depth int) property {
-	if m := secretReference.FindStringSubmatch(value.text); m != nil {
-		return property{origin: value.origin, secret: &secretKey{m[1] + m[4], m[2] + m[3]}}
+func (c *springConfig) expand(setting string, value springProperty, depth int) springProperty {
+	if m := secretReferencePattern.FindStringSubmatch(value.text); m != nil {
+		return springProperty{origin: value.origin, secret: &secretKeyRef{m[1] + m[4], m[2] + m[3]}}
 	}
 	var text strings.Builder
 	for rest := value.text; ; {
@@ -221,18 +224,18 @@ func (c *springConfig) expand(setting string, value property, depth int) propert
 			value.text = text.String()
 			return value
 		}
-		if c.expanded++; depth >= maxPlaceholderDepth || c.expanded > maxPlaceholders {
-			c.fail("%s in %s has circular placeholders", setting, value.origin)
-			return property{}
+		if c.placeholderCount++; depth >= maxPlaceholderDepth || c.placeholderCount > maxPlaceholders {
+			c.recordError("%s in %s has circular placeholders", setting, value.origin)
+			return springProperty{}
 		}
 		name, fallback, hasFallback := strings.Cut(placeholder, ":")
 		inner, ok := c.lookup(name)
 		if !ok && !hasFallback {
-			c.fail("%s in %s refers to ${%s}, which no profile or variable defines", setting, value.origin, name)
-			return property{}
+			c.recordError("%s in %s refers to ${%s}, which no profile or variable defines", setting, value.origin, name)
+			return springProperty{}
 		}
 		if !ok {
-			inner = property{text: fallback, origin: value.origin}
+			inner = springProperty{text: fallback, origin: value.origin}
 		}
 		inner = c.expand(setting, inner, depth+1)
 		if text.Len() == 0 && after == "" {
@@ -263,17 +266,17 @@ func cutPlaceholder(text string) (before, placeholder, after string, found bool)
 	return text, "", "", false
 }
 
-func (c *springConfig) readSecret(setting string, ref secretKey) string {
-	data, err := c.read(objectRef{secretKind, ref.secret})
+func (c *springConfig) readSecret(setting string, ref secretKeyRef) string {
+	data, err := c.readData(objectRef{secretKind, ref.secret})
 	value, ok := data[ref.key]
 	if err != nil {
 		c.err = cmp.Or(c.err, err)
 	} else if !ok {
-		c.fail("%s refers to %s, which was not found", setting, ref)
+		c.recordError("%s refers to %s, which was not found", setting, ref)
 	}
 	return string(value)
 }
 
-func (c *springConfig) fail(format string, args ...any) {
+func (c *springConfig) recordError(format string, args ...any) {
 	c.err = cmp.Or(c.err, fmt.Errorf("cannot resolve Clouddriver's configuration: "+format, args...))
 }

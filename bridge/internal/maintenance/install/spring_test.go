@@ -29,7 +29,7 @@ func TestSpringConfig_ResolvesValues(t *testing.T) {
 		}[ref], nil
 	}
 	local := corev1.LocalObjectReference{Name: "db"}
-	env, err := environment(&corev1.Container{
+	env, err := readContainerEnv(&corev1.Container{
 		EnvFrom: []corev1.EnvFromSource{{Prefix: "DB_",
 			SecretRef: &corev1.SecretEnvSource{LocalObjectReference: local}}},
 		Env: []corev1.EnvVar{
@@ -63,7 +63,7 @@ merged.user: inactive
 	}
 	must.NoError(t, config.err)
 	for key, want := range map[string]string{"loop": "circular", "unknown": "${missing}"} {
-		probe := config.probe()
+		probe := config.ignoringErrors()
 		probe.get(key)
 		expectContains(t, fmt.Sprint(probe.err), want)
 	}

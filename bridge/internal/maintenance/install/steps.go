@@ -27,7 +27,7 @@ func (p *plan) clusterFlags(prefix string) (flags string) {
 	return flags
 }
 
-func (p *plan) kubectl(namespaced bool) string {
+func (p *plan) kubectlCommand(namespaced bool) string {
 	if namespaced {
 		return "kubectl" + p.clusterFlags("") + " -n " + p.namespace
 	}
@@ -44,16 +44,16 @@ func (p *plan) cliPrefix() string {
 }
 
 // steps returns what the user does to finish the install.
-func (p *plan) steps() []Step {
+func (p *plan) nextSteps() []Step {
 	steps := slices.Clone(p.prerequisites)
 	add := func(description string, commands ...string) { steps = append(steps, Step{description, commands}) }
 	fairlead := p.cliPrefix()
-	kubectl := p.kubectl(p.omitsNamespace())
+	kubectl := p.kubectlCommand(p.omitsNamespace())
 	apply := kubectl + " apply -k " + p.outputPath("")
 
 	if !p.key.exists {
 		add("Back up the encryption key in your password manager, separately from database backups. It is in " +
-			p.outputPath(componentDir+"/"+secretsDir+"/"+keySecret+"/"+keyName))
+			p.outputPath(componentDir+"/"+secretsDir+"/"+keySecret+"/"+keySecretDataKey))
 	}
 	switch {
 	case p.platform == Halyard:
@@ -66,27 +66,27 @@ func (p *plan) steps() []Step {
 		add("Review and apply the changes, which restart Spinnaker's services. From now on, apply this directory "+
 			"instead of "+shell.Word(p.Base), kubectl+" diff -k "+p.outputPath(""), apply)
 	}
-	if p.standalone && !p.previous.isStandalone() {
+	if p.standalone && !p.previousBridge.isStandalone() {
 		add("Issue the plugin's certificate. Clouddriver's new pods wait for it",
-			p.kubectl(true)+" rollout status deployment/fairlead-bridge",
-			fmt.Sprintf("%s plugin certificate --secret %s | %s apply -f -", fairlead, pluginCertSecret, p.kubectl(true)))
+			p.kubectlCommand(true)+" rollout status deployment/fairlead-bridge",
+			fmt.Sprintf("%s plugin certificate --secret %s | %s apply -f -", fairlead, pluginCertSecret, p.kubectlCommand(true)))
 	}
 	switch {
 	case p.platform != Halyard:
 	case p.base.path == "":
 		add("Run this command again with --base ~/.hal and a new --output-dir, to get merged copies of your files. Or "+
-			"merge "+p.outputPath(halyardFragment)+" into ~/.hal/config and the files in "+
+			"merge "+p.outputPath(halyardFragmentFile)+" into ~/.hal/config and the files in "+
 			p.outputPath(halyardDir+"/default")+" into ~/.hal/default, without duplicate keys. Then deploy",
 			"hal deploy apply")
 	default:
 		add("Replace Halyard's files with the merged copies, and deploy", "hal backup create",
 			fmt.Sprintf("cp -R %s/. %s", p.outputPath(halyardDir), shell.Word(p.Base)), "hal deploy apply")
 	}
-	if p.agents.spec.Type == corev1.ServiceTypeLoadBalancer && len(p.SourceRanges) > 0 {
-		host, _, _ := splitAddress(p.agents.advertise)
-		add("Point "+host+" at the load balancer's external address", p.kubectl(true)+" get service "+p.agents.service)
+	if p.agentAccess.serviceSpec.Type == corev1.ServiceTypeLoadBalancer && len(p.SourceRanges) > 0 {
+		host, _, _ := splitAddress(p.agentAccess.advertiseAddress)
+		add("Point "+host+" at the load balancer's external address", p.kubectlCommand(true)+" get service "+p.agentAccess.serviceName)
 	}
-	if p.previous != nil {
+	if p.previousBridge != nil {
 		add("Check the bridges", fairlead+" status")
 	} else {
 		add("Check the bridges, and add a cluster", fairlead+" status",

@@ -62,7 +62,7 @@ func TestUpgrade_LeavesAManuallyCreatedKeyAlone(t *testing.T) {
 func TestKey_DiffersInTypeBetweenRuns(t *testing.T) {
 	first := decode[corev1.Secret](t, run(t, Options{Method: Halyard}).build(), "Secret", keySecret)
 	second := decode[corev1.Secret](t, run(t, Options{Method: Halyard}).build(), "Secret", keySecret)
-	if first.Type == second.Type || slices.Equal(first.Data[keyName], second.Data[keyName]) {
+	if first.Type == second.Type || slices.Equal(first.Data[keySecretDataKey], second.Data[keySecretDataKey]) {
 		t.Errorf("two runs generated the same key or type %s", first.Type)
 	}
 }

@@ -13,12 +13,12 @@ import (
 )
 
 // readWorkload returns the configuration that a Clouddriver Deployment gets from its volumes and variables.
-func readWorkload(d *appsv1.Deployment, read dataReader) (*springConfig, error) {
+func readDeploymentConfig(d *appsv1.Deployment, read dataReader) (*springConfig, error) {
 	files, err := mountedProfiles(d, read)
 	if err != nil {
 		return nil, err
 	}
-	env, err := environment(mainContainer(d), read)
+	env, err := readContainerEnv(mainContainer(d), read)
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +104,11 @@ func mountedProfiles(d *appsv1.Deployment, read dataReader) (map[string]profileF
 }
 
 // variableReference matches the $(NAME) syntax, which the kubelet replaces with the value of an earlier variable.
-var variableReference = regexp.MustCompile(`\$\(([\w.-]+)\)`)
+var variableReferencePattern = regexp.MustCompile(`\$\(([\w.-]+)\)`)
 
 // environment returns the variables of a container.
-func environment(c *corev1.Container, read dataReader) (map[string]property, error) {
-	env := map[string]property{}
+func readContainerEnv(c *corev1.Container, read dataReader) (map[string]springProperty, error) {
+	env := map[string]springProperty{}
 	for _, from := range c.EnvFrom {
 		var ref objectRef
 		switch {
@@ -124,9 +124,9 @@ func environment(c *corev1.Container, read dataReader) (map[string]property, err
 			return nil, err
 		}
 		for key, value := range data {
-			variable := property{origin: fmt.Sprintf("variable %s%s", from.Prefix, key)}
+			variable := springProperty{origin: fmt.Sprintf("variable %s%s", from.Prefix, key)}
 			if ref.kind == secretKind {
-				variable.secret = &secretKey{ref.name, key}
+				variable.secret = &secretKeyRef{ref.name, key}
 			} else {
 				variable.text = string(value)
 			}
@@ -134,10 +134,10 @@ func environment(c *corev1.Container, read dataReader) (map[string]property, err
 		}
 	}
 	for _, e := range c.Env {
-		variable := property{origin: "variable " + e.Name}
+		variable := springProperty{origin: "variable " + e.Name}
 		switch from := cmp.Or(e.ValueFrom, &corev1.EnvVarSource{}); {
 		case from.SecretKeyRef != nil:
-			variable.secret = &secretKey{from.SecretKeyRef.Name, from.SecretKeyRef.Key}
+			variable.secret = &secretKeyRef{from.SecretKeyRef.Name, from.SecretKeyRef.Key}
 		case from.ConfigMapKeyRef != nil:
 			data, err := read(objectRef{configMapKind, from.ConfigMapKeyRef.Name})
 			if err != nil {
@@ -151,7 +151,7 @@ func environment(c *corev1.Container, read dataReader) (map[string]property, err
 		case e.ValueFrom != nil:
 			continue // Only the kubelet knows the value of a pod field.
 		default:
-			variable.text = variableReference.ReplaceAllStringFunc(e.Value, func(reference string) string {
+			variable.text = variableReferencePattern.ReplaceAllStringFunc(e.Value, func(reference string) string {
 				name := reference[2 : len(reference)-1]
 				if _, defined := env[name]; defined && name != e.Name {
 					return "${" + name + "}"
@@ -165,7 +165,7 @@ func environment(c *corev1.Container, read dataReader) (map[string]property, err
 }
 
 // variable returns the literal value of a container's variable.
-func variable(c *corev1.Container, name string) string {
+func literalEnvValue(c *corev1.Container, name string) string {
 	for _, e := range slices.Backward(c.Env) {
 		if e.Name == name {
 			return e.Value
@@ -175,7 +175,7 @@ func variable(c *corev1.Container, name string) string {
 }
 
 // mountedSecretKey returns the key of the Secret that a container sees as a file, or nil if no Secret supplies it.
-func mountedSecretKey(d *appsv1.Deployment, c *corev1.Container, file string) *secretKey {
+func mountedSecretKey(d *appsv1.Deployment, c *corev1.Container, file string) *secretKeyRef {
 	directory, name := path.Split(file)
 	for _, mount := range c.VolumeMounts {
 		if path.Clean(mount.MountPath) != path.Clean(directory) {
@@ -186,11 +186,11 @@ func mountedSecretKey(d *appsv1.Deployment, c *corev1.Container, file string) *s
 				continue
 			}
 			if len(source.items) == 0 {
-				return &secretKey{source.ref.name, name}
+				return &secretKeyRef{source.ref.name, name}
 			}
 			for _, item := range source.items {
 				if item.Path == name {
-					return &secretKey{source.ref.name, item.Key}
+					return &secretKeyRef{source.ref.name, item.Key}
 				}
 			}
 		}

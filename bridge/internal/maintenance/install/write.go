@@ -80,7 +80,7 @@ func (s fileSet) write(directory string, verify func(staged string) error) (err 
 	if err := verify(staged); err != nil {
 		return err
 	}
-	if err := publish(staged, directory); err != nil {
+	if err := moveIntoPlace(staged, directory); err != nil {
 		return writeError(directory, err)
 	}
 	return nil
@@ -90,7 +90,7 @@ func writeError(directory string, err error) error {
 	return fmt.Errorf("cannot write %s: %w; specify an --output-dir whose parent directory is writable", directory, err)
 }
 
-func (f *file) write(path string) error {
+func (f *outputFile) write(path string) error {
 	content, err := f.content()
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (f *file) write(path string) error {
 		return err
 	}
 	mode := fs.FileMode(0o644)
-	if f.private {
+	if f.isSensitive {
 		mode = 0o600
 	}
 	return os.WriteFile(path, content, mode)
@@ -107,7 +107,7 @@ func (f *file) write(path string) error {
 
 // publish renames the staged directory. An existing empty directory is filled instead, because it may be the working
 // directory of the user's shell.
-func publish(staged, directory string) error {
+func moveIntoPlace(staged, directory string) error {
 	if _, err := os.Stat(directory); errors.Is(err, fs.ErrNotExist) {
 		if err := os.Chmod(staged, 0o755); err != nil {
 			return err
@@ -133,11 +133,11 @@ func publish(staged, directory string) error {
 }
 
 // verify builds the staged output as kubectl will, so that a base that the component does not fit fails now.
-func (p *plan) verify(staged string) error {
-	if !isFile(filepath.Join(staged, kustomization)) {
+func (p *plan) verifyOutput(staged string) error {
+	if !isFile(filepath.Join(staged, kustomizationFile)) {
 		return nil
 	}
-	manifests, err := build(staged)
+	manifests, err := kustomizeBuild(staged)
 	if err != nil {
 		return fmt.Errorf("cannot add Fairlead to --base %s: %s; fix the base, or omit --base and include the component "+
 			"yourself", p.Base, strings.ReplaceAll(err.Error(), staged, p.OutputDir))

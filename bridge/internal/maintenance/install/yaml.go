@@ -26,7 +26,7 @@ func parseYAML(content []byte) (documents []*yaml.Node, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if !yamltree.IsNull(root(document)) {
+		if !yamltree.IsNull(rootNode(document)) {
 			documents = append(documents, document)
 		}
 	}
@@ -46,10 +46,10 @@ func parseUserYAML(name string, content []byte) ([]*yaml.Node, error) {
 		return nil, fmt.Errorf("%s is not valid YAML", name)
 	}
 	for _, document := range documents {
-		if root(document).Kind != yaml.MappingNode {
-			return nil, fmt.Errorf("%s:%d: expected a YAML mapping", name, root(document).Line)
+		if rootNode(document).Kind != yaml.MappingNode {
+			return nil, fmt.Errorf("%s:%d: expected a YAML mapping", name, rootNode(document).Line)
 		}
-		if err := yamltree.CheckAliases(root(document), maxYAMLValues); err != nil {
+		if err := yamltree.CheckAliases(rootNode(document), maxYAMLValues); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -89,18 +89,18 @@ func encodeYAML(documents []*yaml.Node, compactLists bool) ([]byte, error) {
 }
 
 func newDocument() *yaml.Node {
-	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{mapping()}}
+	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{mappingNode()}}
 }
 
 // root returns the top node of a document, and any other node unchanged.
-func root(n *yaml.Node) *yaml.Node {
+func rootNode(n *yaml.Node) *yaml.Node {
 	if n != nil && n.Kind == yaml.DocumentNode {
 		return n.Content[0]
 	}
 	return n
 }
 
-func scalar(value string) *yaml.Node {
+func scalarNode(value string) *yaml.Node {
 	n := &yaml.Node{}
 	n.SetString(value)
 	return n
@@ -108,37 +108,37 @@ func scalar(value string) *yaml.Node {
 
 // quotedScalar returns a string that YAML 1.1 parsers, as in Kubernetes and Spring, cannot mistake for a boolean.
 func quotedScalar(value string) *yaml.Node {
-	n := scalar(value)
+	n := scalarNode(value)
 	n.Style = yaml.DoubleQuotedStyle
 	return n
 }
 
-func number(value int64) *yaml.Node {
+func numberNode(value int64) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.FormatInt(value, 10)}
 }
 
-func list(values ...string) *yaml.Node {
+func listNode(values ...string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, value := range values {
-		n.Content = append(n.Content, scalar(value))
+		n.Content = append(n.Content, scalarNode(value))
 	}
 	return n
 }
 
 // mapping returns a mapping of alternating keys and string values.
-func mapping(pairs ...string) *yaml.Node {
-	n := list(pairs...)
+func mappingNode(pairs ...string) *yaml.Node {
+	n := listNode(pairs...)
 	n.Kind, n.Style = yaml.MappingNode, 0
 	return n
 }
 
-func inline(n *yaml.Node) *yaml.Node {
+func withFlowStyle(n *yaml.Node) *yaml.Node {
 	n.Style = yaml.FlowStyle
 	return n
 }
 
 // entries iterates over a mapping, including the entries that it merges with "<<". It follows aliases.
-func entries(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
+func mappingEntries(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	return func(yield func(string, *yaml.Node) bool) {
 		if n == nil || n.Kind != yaml.MappingNode {
 			return
@@ -157,7 +157,7 @@ func child(n *yaml.Node, path ...string) *yaml.Node {
 	if len(path) == 0 {
 		return n
 	}
-	for key, value := range entries(n) {
+	for key, value := range mappingEntries(n) {
 		if key == path[0] {
 			return child(value, path[1:]...)
 		}
@@ -166,14 +166,14 @@ func child(n *yaml.Node, path ...string) *yaml.Node {
 }
 
 // text returns the scalar at a path of keys, or "".
-func text(n *yaml.Node, path ...string) string {
+func scalarAt(n *yaml.Node, path ...string) string {
 	if n = child(n, path...); n == nil || yamltree.IsNull(n) {
 		return ""
 	}
 	return yamltree.Resolve(n).Value
 }
 
-func items(n *yaml.Node) []*yaml.Node {
+func listItems(n *yaml.Node) []*yaml.Node {
 	if n == nil || n.Kind != yaml.SequenceNode {
 		return nil
 	}
@@ -183,12 +183,12 @@ func items(n *yaml.Node) []*yaml.Node {
 // itemName returns the value that identifies an item of a list.
 func itemName(item *yaml.Node) string {
 	item = yamltree.Resolve(item)
-	return text(item, "name") + text(item, "id") + text(item)
+	return scalarAt(item, "name") + scalarAt(item, "id") + scalarAt(item)
 }
 
 // findItem returns the item of a list that has a name, or nil.
 func findItem(n *yaml.Node, name string) *yaml.Node {
-	for _, item := range items(n) {
+	for _, item := range listItems(n) {
 		if itemName(item) == name {
 			return yamltree.Resolve(item)
 		}
@@ -205,7 +205,7 @@ func keyIndex(n *yaml.Node, key string) int {
 	return -1
 }
 
-func set(n *yaml.Node, key string, value *yaml.Node) {
+func setKey(n *yaml.Node, key string, value *yaml.Node) {
 	if i := keyIndex(n, key); i >= 0 {
 		n.Content[i+1] = value
 		return
@@ -213,10 +213,10 @@ func set(n *yaml.Node, key string, value *yaml.Node) {
 	if len(n.Content) == 0 {
 		n.Style = 0 // Halyard writes empty sections as {}.
 	}
-	n.Content = append(n.Content, scalar(key), value)
+	n.Content = append(n.Content, scalarNode(key), value)
 }
 
-func remove(n *yaml.Node, keys ...string) {
+func removeKeys(n *yaml.Node, keys ...string) {
 	for _, key := range keys {
 		if i := keyIndex(n, key); i >= 0 {
 			n.Content = slices.Delete(n.Content, i, i+2)
@@ -225,7 +225,7 @@ func remove(n *yaml.Node, keys ...string) {
 }
 
 // ensure returns the mapping at a path of keys, and creates it if necessary.
-func ensure(n *yaml.Node, path ...string) *yaml.Node {
+func ensureMapping(n *yaml.Node, path ...string) *yaml.Node {
 	for _, key := range path {
 		n = ensureKind(n, key, yaml.MappingNode)
 	}
@@ -236,7 +236,7 @@ func ensureKind(n *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 	value := child(n, key)
 	if value == nil || value.Kind != kind {
 		value = &yaml.Node{Kind: kind}
-		set(n, key, value)
+		setKey(n, key, value)
 	}
 	return value
 }
@@ -261,13 +261,13 @@ func putItem(n *yaml.Node, key string, item *yaml.Node) {
 // removeItems removes named items from the list under a key, and removes the key if no item remains.
 func removeItems(n *yaml.Node, key string, names ...string) {
 	sequence := child(n, key)
-	if len(items(sequence)) == 0 {
+	if len(listItems(sequence)) == 0 {
 		return
 	}
 	sequence.Content = slices.DeleteFunc(sequence.Content,
 		func(item *yaml.Node) bool { return slices.Contains(names, itemName(item)) })
 	if len(sequence.Content) == 0 {
-		remove(n, key)
+		removeKeys(n, key)
 	}
 }
 
@@ -280,39 +280,39 @@ func walk(n *yaml.Node, visit func(*yaml.Node)) {
 }
 
 // clone returns a deep copy in which aliases and merge keys are expanded, so that an edit affects only one place.
-func clone(n *yaml.Node) *yaml.Node {
+func cloneNode(n *yaml.Node) *yaml.Node {
 	copied := *yamltree.Resolve(n)
 	original := copied
 	copied.Anchor, copied.Content = "", nil
 	if copied.Kind == yaml.MappingNode {
 		keys, _ := yamltree.Keys(&original, yamltree.CaseSensitive)
 		for _, key := range keys {
-			copied.Content = append(copied.Content, clone(key.Name), clone(key.Value))
+			copied.Content = append(copied.Content, cloneNode(key.Name), cloneNode(key.Value))
 		}
 		return &copied
 	}
 	for _, below := range original.Content {
-		copied.Content = append(copied.Content, clone(below))
+		copied.Content = append(copied.Content, cloneNode(below))
 	}
 	return &copied
 }
 
 // merge adds the settings of one mapping to another. Lists are merged by name, and other values are replaced.
-func merge(into, from *yaml.Node) {
+func mergeMappings(into, from *yaml.Node) {
 	for i := 0; i < len(from.Content); i += 2 {
 		key, value := from.Content[i], from.Content[i+1]
 		switch {
 		case child(into, key.Value) == nil:
-			set(into, key.Value, clone(value))
-			into.Content[len(into.Content)-2] = clone(key)
+			setKey(into, key.Value, cloneNode(value))
+			into.Content[len(into.Content)-2] = cloneNode(key)
 		case value.Kind == yaml.MappingNode:
-			merge(ensure(into, key.Value), value)
+			mergeMappings(ensureMapping(into, key.Value), value)
 		case value.Kind == yaml.SequenceNode:
 			for _, item := range value.Content {
-				putItem(into, key.Value, clone(item))
+				putItem(into, key.Value, cloneNode(item))
 			}
 		default:
-			set(into, key.Value, clone(value))
+			setKey(into, key.Value, cloneNode(value))
 		}
 	}
 }

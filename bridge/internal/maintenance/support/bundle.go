@@ -38,7 +38,7 @@ const maxFileBytes = 8 << 20
 // Collect returns the files of a support bundle, with secrets redacted. A file that cannot be collected contains the
 // error instead.
 func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
-	redactor := NewRedactor(c.secrets()...)
+	redactor := NewRedactor(c.knownSecrets()...)
 	var files []*adminv1.SupportFile
 	add := func(name string, content []byte, err error) {
 		if err != nil {
@@ -80,7 +80,7 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 }
 
 // secrets returns the contents of the configured secret files, and the password in the DSN.
-func (c *Collector) secrets() (list []string) {
+func (c *Collector) knownSecrets() (list []string) {
 	for _, file := range []string{c.Config.KeyFile, c.Config.Database.PasswordFile, c.Config.Plugin.SecretFile,
 		c.Config.Admin.TokenFile, c.Config.Agents.TLS.KeyPasswordFile, c.Config.Agents.TLS.KeyFile,
 		c.Config.Plugin.TLS.KeyPasswordFile, c.Config.Plugin.TLS.KeyFile} {

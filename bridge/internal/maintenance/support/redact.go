@@ -13,7 +13,7 @@ import (
 	"slices"
 )
 
-const placeholder = "«hidden»"
+const redactedPlaceholder = "«hidden»"
 
 // minSecretLength is the minimum length of a known secret to search for. A shorter string would match ordinary text.
 const minSecretLength = 6
@@ -58,12 +58,12 @@ var secretPatterns = []*regexp.Regexp{
 // Redact returns text with all secrets replaced.
 func (r *Redactor) Redact(text []byte) []byte {
 	for _, secret := range r.secrets {
-		text = bytes.ReplaceAll(text, secret, []byte(placeholder))
+		text = bytes.ReplaceAll(text, secret, []byte(redactedPlaceholder))
 	}
 	for _, p := range secretPatterns {
 		text = p.ReplaceAllFunc(text, func(match []byte) []byte {
 			groups := p.FindSubmatch(match)
-			out := []byte(placeholder)
+			out := []byte(redactedPlaceholder)
 			if len(groups) > 1 {
 				out = append(bytes.Clone(groups[1]), out...)
 			}

@@ -88,7 +88,7 @@ func (d *Database) FindLeftovers(ctx context.Context, extraAccounts ...string) (
 	if leftovers.Bridges, err = d.runningBridges(ctx); err != nil {
 		return leftovers, err
 	}
-	if leftovers.References, err = d.accountsWithReferences(ctx); err != nil {
+	if leftovers.References, err = d.accountsWithKubeconfigReferences(ctx); err != nil {
 		return leftovers, err
 	}
 	declared, err := d.declaredAccounts(ctx)
@@ -122,7 +122,7 @@ func (d *Database) runningBridges(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-func (d *Database) accountsWithReferences(ctx context.Context) ([]string, error) {
+func (d *Database) accountsWithKubeconfigReferences(ctx context.Context) ([]string, error) {
 	return d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
 }
 
@@ -159,7 +159,7 @@ func (d *Database) Remove(ctx context.Context, progress func(step string)) (err 
 	if len(bridges) > 0 {
 		return fmt.Errorf("bridges are still using this database (%s); remove them from the Clouddriver pods, wait 30 seconds, and try again", strings.Join(bridges, ", "))
 	}
-	references, err := d.accountsWithReferences(ctx)
+	references, err := d.accountsWithKubeconfigReferences(ctx)
 	if err != nil {
 		return err
 	}
