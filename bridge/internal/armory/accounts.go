@@ -176,8 +176,8 @@ func declaredPermissions(d *linkv1.Account) map[string][]string {
 	return byAuthorization
 }
 
-// definitionPermissions returns the permissions in a definition. Unlike declared permissions, they are available for an
-// account that was never served.
+// definitionPermissions returns the permissions in a dynamic account's definition. They are available even if no agent
+// has served the account yet, unlike the result of declaredPermissions.
 func definitionPermissions(definition string) json.RawMessage {
 	var fields struct{ Permissions json.RawMessage }
 	if json.Unmarshal([]byte(definition), &fields) != nil || len(fields.Permissions) == 0 {

@@ -109,8 +109,8 @@ func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
 	respond.ErrorMessage(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
 }
 
-// disconnect handles POST /armory/agent/{agent}/disconnect. It ignores the body, which only instances of the Armory
-// plugin sent to each other.
+// disconnectAgent handles POST /armory/agent/{agent}/disconnect. It ignores the request body, which was used only for
+// calls between instances of the Armory plugin.
 func (a *API) disconnectAgent(w http.ResponseWriter, r *http.Request) {
 	c := &admin.Change{
 		Action:      "agent.disconnect",

@@ -78,7 +78,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 		results = append(results, result)
 		if result.GetCode() == dynamicapi.CodeFailed {
-			break // The database is unavailable, so the others would time out too.
+			break // The database is unavailable, so later accounts would time out too.
 		}
 	}
 	if err := a.Dynamic.AwaitResults(r.Context(), results, 0, false); err != nil {
@@ -95,7 +95,7 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 		return denied
 	}
 	result := &adminv1.DynamicResult{Name: req.Name}
-	origin, err := a.OriginOf(ctx, req.Name) // Get the origin first, so that no change is missed.
+	origin, err := a.OriginOf(ctx, req.Name) // Read the origin before the account, so no change is missed.
 	if err != nil {
 		return dynamicapi.WithError(result, err)
 	}
@@ -125,9 +125,9 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 	return result
 }
 
-// writeResults responds with 202 and an empty list if all changes succeeded, or with 409 and the names if accounts
-// already exist. For other failures, it responds with a status such as 400, 403 or 404 and the reasons. The valid
-// changes have been applied in any case.
+// writeResults writes the response for a batch of changes. If all changes succeeded, it responds with 202 and an empty
+// list. If the only failures are accounts that already exist, it responds with 409 and their names. Otherwise it
+// responds with a status such as 400, 403 or 404 and the reasons. The successful changes remain applied in every case.
 func writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	exists, reasons, status := []string{}, []string{}, 0
 	for _, r := range results {

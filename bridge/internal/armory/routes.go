@@ -46,7 +46,8 @@ type API struct {
 	Dynamic *dynamicapi.Dynamic
 	// GetClouddriverAccount returns one of Clouddriver's own accounts with its credentials, or nil if there is none.
 	GetClouddriverAccount func(ctx context.Context, name string) (*scan.Account, error)
-	// OriginOf returns the origin for an account that is copied from Clouddriver's storage.
+	// OriginOf returns the origin to record for a dynamic account that is copied from Clouddriver's storage. The origin
+	// identifies the stored version, so that later changes to the original can be detected.
 	OriginOf func(ctx context.Context, name string) (origin string, err error)
 	// Disconnect closes the sessions of an agent.
 	Disconnect func(ctx context.Context, agent string) (sessions uint32, err error)

@@ -46,7 +46,8 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	if notes, err = inlineKubeconfig(raw, kubeconfigOverride); err != nil {
 		return d, nil, err
 	}
-	// Losing the permissions would open the account to all users.
+	// Fall back to the permissions in the account's properties, because an account without permissions is open to all
+	// users.
 	if len(raw["permissions"]) == 0 {
 		if properties, err := decodeObject(account.Properties); err == nil && len(properties["permissions"]) > 0 {
 			raw["permissions"] = properties["permissions"]
@@ -59,12 +60,13 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	if raw["name"], err = json.Marshal(account.Name); err != nil {
 		return d, notes, err
 	}
-	delete(raw, "zoneId") // The Armory Scale Agent used the column, not this key.
+	delete(raw, "zoneId") // The Armory Scale Agent read the zone from a table column instead.
 	content, err := json.Marshal(raw)
 	if err != nil {
 		return d, notes, err
 	}
-	// Releases of the Armory Scale Agent write different extra keys.
+	// Use ParseStored, which tolerates unknown keys, because each release of the Armory Scale Agent writes different
+	// extra keys.
 	d, err = dynamic.ParseStored(content, servers)
 	if d.Warning != "" {
 		notes = append(notes, "unsupported settings in the account definition are ignored: "+d.Warning)
@@ -72,7 +74,7 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	return d, notes, err
 }
 
-// maxEncodingDepth limits the nested encodings of a definition.
+// maxEncodingDepth limits how many layers of encoding decodeObject removes.
 const maxEncodingDepth = 4
 
 // decodeObject decodes a JSON object that may be wrapped in a JSON string, base64 or gzip. The encoding that each

@@ -14,7 +14,7 @@ import (
 // This file finds the kubeconfig in a definition of the Armory Scale Agent. It never resolves a reference, because
 // anyone who could call the Armory API could otherwise have any secret sent to an agent.
 
-// Secret identifies a key of a Kubernetes Secret. An empty Namespace means Clouddriver's namespace.
+// SecretKeyRef identifies a key of a Kubernetes Secret. An empty Namespace means Clouddriver's namespace.
 type SecretKeyRef struct{ Namespace, Name, Key string }
 
 // KubeconfigReferenceError means that a definition references its kubeconfig instead of containing it.
@@ -30,7 +30,8 @@ func (e *KubeconfigReferenceError) Error() string {
 	return e.key + " references a file, and kubesvc_accounts has no copy of the kubeconfig"
 }
 
-// kubernetesNamePattern is strict, because users paste these names into shell commands.
+// kubernetesNamePattern matches the namespace, name or key in a Secret reference. It is strict, because users paste
+// these values into shell commands.
 var kubernetesNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
 
 // Secret returns the referenced Kubernetes Secret. It returns nil for any other kind of reference.
@@ -101,7 +102,7 @@ func findResolvedKubeconfig(raw map[string]json.RawMessage) (found string) {
 	for key, value := range raw {
 		encoded, _ := decodeString(value)
 		decoded, err := base64.StdEncoding.DecodeString(encoded)
-		if err != nil || key == "kubeconfigContents" { // Alongside kubeconfigAgent, this key is for Clouddriver.
+		if err != nil || key == "kubeconfigContents" { // That key holds Clouddriver's own kubeconfig.
 			continue
 		}
 		if _, err := kubeconfigs.Parse(decoded); err != nil || !strings.Contains(string(decoded), "clusters") {

@@ -17,7 +17,8 @@ import (
 // not convert, so that nothing is dropped silently.
 type converter struct {
 	sourceValues map[string]any
-	// config is the agent configuration in source: agentyml, overridden by config.
+	// agentConfig is the Armory agent's configuration. It is the chart value "agentyml" with the chart value "config"
+	// merged over it.
 	agentConfig map[string]any
 	out         strings.Builder
 	// omitted lists the values that have no equivalent, each with the reason. todos lists the problems that the user
@@ -69,7 +70,7 @@ func (m *converter) mergeConfig(file string) (map[string]any, error) {
 	return config, nil
 }
 
-// pop removes a value from the source and returns it.
+// popValue removes the value at path from sourceValues and returns it.
 func (m *converter) popValue(path ...string) any { return popPath(m.sourceValues, path...) }
 
 // writeSection writes a top-level key, preceded by comments.

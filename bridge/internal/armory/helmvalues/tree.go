@@ -30,8 +30,8 @@ func parseMapping(file string, content []byte) (map[string]any, error) {
 	return keys, nil
 }
 
-// dropNulls removes keys with a null value, which would delete the chart's defaults. It leaves permissions unchanged:
-// the agent rejects an account with empty permissions, whereas an account without permissions is open to all users.
+// dropNulls removes keys with a null value, because Helm would delete the chart's default for such a key. It keeps null
+// permissions, which make the agent reject the account. Removing them would open the account to all users.
 func dropNulls(keys map[string]any) {
 	for name, value := range keys {
 		if strings.EqualFold(name, "permissions") || strings.EqualFold(name, "requiredGroupMembership") {

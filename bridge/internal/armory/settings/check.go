@@ -87,7 +87,8 @@ func walkLeaves(n *yaml.Node, path string, depth int, remainingNodes *int, leaf 
 	}
 }
 
-// classify looks up a setting by its path, or by the longest prefix whose entry includes nested settings.
+// classifySetting returns the status and advice for the setting at path. If path is not a known setting, it uses the
+// closest parent section that has includesNested set.
 func classifySetting(path string, line int, value *yaml.Node) Setting {
 	s := Setting{Path: path, Line: line, Status: Unknown, Advice: "not an Armory Scale Agent setting"}
 	names := strings.Split(path, ".")

@@ -115,6 +115,6 @@ func knownSettings() map[string]knownSetting {
 	}
 }
 
-// adviceAgentAddress is for the address that agents connect to. Two containers in one pod cannot listen on the same
-// port.
+// adviceAgentAddress is the advice for Armory's gRPC address and port. It suggests a different port, because the bridge
+// and the Armory plugin run in the same pod and cannot share one.
 const adviceAgentAddress = "agents.address (use a different port while the Armory plugin is listening on this one)"

@@ -25,7 +25,8 @@ const (
 	dialTimeout = 5 * time.Second
 	// idleTimeout closes a connection before a load balancer or a sleeping laptop is likely to drop it silently.
 	idleConnTimeout = 30 * time.Second
-	// maxConnections limits port-forward sessions. It is the number of connections that a browser opens.
+	// maxConnections limits the concurrent port-forward sessions to one pod. It equals the number of connections that a
+	// browser opens to one host.
 	maxConnections = 6
 	// maxPodAttempts limits how many running pods are tried before a connection attempt fails.
 	maxPodAttempts = 3
@@ -61,8 +62,8 @@ type Client struct {
 	// server is the API server's URL without credentials.
 	apiServerURL string
 
-	// connecting is a lock that respects contexts. The first search that finds a bridge sets the namespace in
-	// cluster, which never changes afterwards.
+	// connectLock is held while the client connects, and guards cluster. It is a channel so that waiting for it can be
+	// canceled. The first search that finds a bridge sets cluster.Namespace, which never changes afterward.
 	connectLock chan struct{}
 	cluster     Cluster
 	// current is the most recent endpoint, which may have failed.
@@ -169,7 +170,8 @@ func (c *Client) connect(ctx context.Context) (*endpoint, error) {
 	return e, err
 }
 
-// openBest returns the first running bridge that responds, or the error of the most suitable one.
+// connectToBestPod tries the running bridges from most to least suitable, and returns the first that responds. If none
+// responds, it returns the error for the most suitable pod.
 func (c *Client) connectToBestPod(ctx context.Context) (*endpoint, error) {
 	pods, err := c.findBridgePods(ctx)
 	if err != nil {
@@ -233,8 +235,8 @@ func (c *Client) connectToPod(ctx context.Context, pod bridgePod) (*endpoint, er
 	return nil, failure
 }
 
-// probe checks that the bridge is listening. A kubelet reports a closed port only after the client has started to
-// send, so without the probe a change would appear to have an unknown outcome.
+// probe checks that the bridge is listening. The kubelet reports a closed port only after the client has started to
+// send data. Without the probe, a write request to a closed port would be reported as having an unknown outcome.
 func (c *Client) probe(ctx context.Context, e *endpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -250,7 +252,7 @@ func (c *Client) probe(ctx context.Context, e *endpoint) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET /livez returned %s", response.Status)
 	}
-	// Reading the body keeps the connection for the first request.
+	// Drain the body, so that the first real request can reuse the connection.
 	_, err = io.Copy(io.Discard, io.LimitReader(response.Body, maxFileBytes))
 	return err
 }

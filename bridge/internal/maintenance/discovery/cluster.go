@@ -20,7 +20,7 @@ const DefaultNamespace = "spinnaker"
 // inClusterContext stands in for a context name when the credentials are those of a pod's service account.
 const inClusterContext = "in-cluster"
 
-// maxListed is the number of names that an error lists.
+// maxNamesInError is the maximum number of names that an error message lists.
 const maxNamesInError = 10
 
 // ErrNoKubeconfig reports that the user selected no cluster, and that the machine has no default cluster.
@@ -98,7 +98,7 @@ func Load(s Selection) (*Cluster, error) {
 	return cluster, nil
 }
 
-// abbreviate joins the first maxListed names.
+// joinTruncated joins the first maxNamesInError names with commas, and appends the number of names that it omitted.
 func joinTruncated(names []string) string {
 	if len(names) > maxNamesInError {
 		return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxNamesInError], ", "), len(names)-maxNamesInError)

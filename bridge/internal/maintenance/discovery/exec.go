@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// maxFileBytes is the size limit of a ConfigMap, which is the largest file that is read from a pod.
+// maxFileBytes limits the size of a file that is read from a pod. It equals the size limit of a ConfigMap.
 const maxFileBytes = 1 << 20
 
 // ReadFileCommand returns the command that prints a file in the bridge container. The image has no shell or "cat",
@@ -32,8 +32,8 @@ type adminSettings struct {
 	TokenFile string `json:"tokenFile"`
 }
 
-// readSettings returns the admin settings from the pod spec. If the client may use exec, settings that the pod spec
-// lacks come from the bridge's configuration file.
+// readAdminSettings returns the admin settings from the container's environment variables. If Options.ReadToken is set,
+// it uses exec to read any missing settings from the bridge's configuration file.
 func (c *Client) readAdminSettings(ctx context.Context, pod bridgePod) (adminSettings, error) {
 	settings := adminSettings{
 		Address:   pod.env("FAIRLEAD_ADMIN_ADDRESS"),
@@ -52,7 +52,8 @@ func (c *Client) readAdminSettings(ctx context.Context, pod bridgePod) (adminSet
 	var file struct {
 		Admin adminSettings `json:"admin"`
 	}
-	// The file may have become invalid since the bridge started. The parser's error could quote a secret.
+	// Ignore parse errors. The file may have become invalid since the bridge started, and the error could quote a
+	// secret.
 	_ = yaml.Unmarshal(content, &file)
 	return adminSettings{
 		Address:   cmp.Or(settings.Address, file.Admin.Address),

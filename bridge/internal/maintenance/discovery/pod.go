@@ -28,7 +28,8 @@ type bridgePod struct {
 	containerStatus corev1.ContainerStatus
 }
 
-// asBridgePod reports whether a pod has a bridge as a container or as a native sidecar.
+// asBridgePod returns pod as a bridgePod, and reports whether the pod runs a bridge. The bridge may be a regular
+// container or a sidecar (an init container with restartPolicy Always).
 func asBridgePod(pod *corev1.Pod) (bridgePod, bool) {
 	sidecars := slices.DeleteFunc(slices.Clone(pod.Spec.InitContainers), func(c corev1.Container) bool {
 		return c.RestartPolicy == nil || *c.RestartPolicy != corev1.ContainerRestartPolicyAlways
@@ -47,8 +48,9 @@ func asBridgePod(pod *corev1.Pod) (bridgePod, bool) {
 	return found, true
 }
 
-// isBridge recognizes a container by its name or, if an installer renamed the container, by its image. Jobs use the
-// same image for the CLI and for subcommands, so the container must also run the server.
+// isBridgeContainer reports whether c runs a bridge. It matches the container name, or the image if an installer
+// renamed the container. An image match also requires the command to start the server, because Jobs use the same image
+// for the CLI and for subcommands.
 func isBridgeContainer(c corev1.Container) bool {
 	if c.Name == bridgeName {
 		return true
@@ -90,7 +92,7 @@ func comparePods(a, b bridgePod) int {
 		prefer(func(p bridgePod) bool { return p.DeletionTimestamp == nil }),
 		prefer(func(p bridgePod) bool { return p.containerStatus.Ready }),
 		prefer(bridgePod.isReady),
-		// Of split Clouddrivers, clouddriver-rw runs the deployments.
+		// If Clouddriver is split into several services, prefer clouddriver-rw, which runs deployments.
 		prefer(func(p bridgePod) bool { return strings.Contains(p.Name, "clouddriver-rw-") }),
 		a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
 		cmp.Compare(a.Name, b.Name))
@@ -137,8 +139,8 @@ func (p bridgePod) configFile() string {
 	return p.env("FAIRLEAD_CONFIG")
 }
 
-// adminPort returns the port of the admin.address setting. If the setting is unknown, it returns the named container
-// port or the default.
+// adminPort returns the port in address, which is the bridge's admin.address setting. If address has no port, adminPort
+// returns the container port named adminPortName, or defaultAdminPort.
 func (p bridgePod) adminPort(address string) int {
 	if _, text, err := net.SplitHostPort(address); err == nil {
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil && port > 0 {

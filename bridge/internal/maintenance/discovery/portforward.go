@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// streamErrorTimeout is how long a closed stream waits for the kubelet's explanation.
+	// streamErrorTimeout is how long a failed read waits for the kubelet to send the cause on the error stream.
 	streamErrorTimeout  = time.Second
 	maxStreamErrorBytes = 4 << 10
 )

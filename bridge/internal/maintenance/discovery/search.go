@@ -19,7 +19,8 @@ import (
 
 const (
 	podPageSize = 500
-	// loginTimeout is added to a request that can start a credential plugin, which may wait for the user to log in.
+	// loginTimeout is added to the request timeout if the kubeconfig uses a credential plugin, because the plugin may
+	// wait for the user to log in.
 	loginTimeout = 3 * time.Minute
 )
 
@@ -46,7 +47,8 @@ func (c *Client) findBridgePods(ctx context.Context) ([]bridgePod, error) {
 	return nil, c.explainNoBridge(searched, forbidden)
 }
 
-// listBridges lists every pod, because no label is common to all install methods.
+// listBridges returns the pods in a namespace that run a bridge. It lists all pods and filters them, because the
+// install methods have no label in common.
 func (c *Client) listBridges(ctx context.Context, namespace string) ([]bridgePod, error) {
 	selector := "status.phase!=Succeeded,status.phase!=Failed"
 	if c.options.Pod != "" {

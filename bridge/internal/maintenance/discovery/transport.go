@@ -47,7 +47,8 @@ func (c *Client) roundTrip(original *http.Request, withToken bool) (*http.Respon
 		case err != nil:
 			return nil, e.connectionLostError(ctx, err)
 		case response.StatusCode == http.StatusUnauthorized && c.options.ReadToken:
-			// A new pod with the same name has a new token.
+			// The pod may have been replaced by one with the same name and a new token, so reconnect and read the token
+			// again.
 			e.discard()
 			if !canResend || !withToken {
 				return response, nil
@@ -65,7 +66,8 @@ func (c *Client) roundTrip(original *http.Request, withToken bool) (*http.Respon
 	}
 }
 
-// explainLoss converts the error of a request that the bridge may have received.
+// connectionLostError discards the endpoint and wraps err as a ConnectionLost error, which means that the bridge may
+// have received the request. If ctx was canceled, it returns the context's error instead.
 func (e *endpoint) connectionLostError(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()

@@ -15,8 +15,9 @@ import (
 // requestTimeout limits each request to the API server.
 const requestTimeout = 15 * time.Second
 
-// await runs call with a timeout. It returns as soon as the context ends, because credential plugins and client-go's
-// connection upgrades ignore contexts. If call succeeds after that, discard receives its result.
+// callWithTimeout runs call in a goroutine, and returns when call finishes or the context ends. The goroutine is needed
+// because credential plugins and client-go's connection upgrades ignore contexts. If call succeeds too late, its result
+// is passed to discard.
 func callWithTimeout[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error),
 	discard func(T)) (T, error) {
 	// Errors are returned to the caller, so client-go must not also log them to the user's terminal.
@@ -53,7 +54,8 @@ func shouldUseSPDY(err error) bool {
 	return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
 }
 
-// upgrade is one exec or port-forward request. It records the response status, which client-go's SPDY errors omit.
+// upgradeRequest is one exec or port-forward request, which upgrades its connection to WebSocket or SPDY. It records
+// the response status, which client-go's SPDY errors omit.
 type upgradeRequest struct {
 	config *rest.Config
 	status atomic.Int64

@@ -23,13 +23,13 @@ const (
 	besideArmoryServiceName = "fairlead-grpc"
 )
 
-// agentAccess is how agents reach the bridges.
+// agentAccess describes the Service, address and TLS names through which agents reach the bridges.
 type agentAccess struct {
 	serviceName      string
 	besideArmory     bool
 	advertiseAddress string
 	tlsNames         []string
-	// spec holds the type of the Service and the fields that belong to a load balancer.
+	// serviceSpec holds only the Service's type and its load balancer fields.
 	serviceSpec corev1.ServiceSpec
 	annotations map[string]string
 }
@@ -60,7 +60,7 @@ func (p *plan) resolveAgentAccess(ctx context.Context) error {
 	}
 	a.advertiseAddress = net.JoinHostPort(host, strconv.Itoa(port))
 	p.recordSetting("Agent address", a.advertiseAddress, source)
-	// Agents that are already installed verify the name that they were given, so earlier names stay.
+	// Keep the previous TLS names, because installed agents still verify the bridge's certificate against them.
 	for _, name := range slices.Concat([]string{host}, p.TLSNames, previousNames, internalNames) {
 		if !slices.Contains(a.tlsNames, name) {
 			a.tlsNames = append(a.tlsNames, name)
@@ -106,7 +106,8 @@ func (p *plan) resolveAgentService() {
 	}
 }
 
-// configuredAdvertise returns agents.advertise from the bridge configuration, which the variable would override.
+// configuredAdvertiseAddress returns agents.advertise from the bridge configuration, or "" if it is not set. The
+// generated FAIRLEAD_AGENTS_ADVERTISE variable overrides that setting, so it must use the same value.
 func (p *plan) configuredAdvertiseAddress() string {
 	var config struct{ Agents struct{ Advertise string } }
 	if yaml.Unmarshal(p.bridgeConfig, &config) != nil {

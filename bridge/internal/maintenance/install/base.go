@@ -21,20 +21,21 @@ const spinnakerServiceKind = "SpinnakerService"
 
 const baseFlagHint = "specify your kustomization directory, your SpinnakerService file, or Halyard's directory (~/.hal)"
 
-// base is the user's description of Spinnaker. The zero value stands for no base.
+// baseConfig is the user's existing Spinnaker configuration, which --base points to: a kustomization, a
+// SpinnakerService or a Halyard directory. The zero value means that --base was not set.
 type baseConfig struct {
 	// path is absolute, and has no symbolic links.
 	path      string
 	platform  Method
 	namespace string
-	// data holds the Secrets and ConfigMaps that the base generates.
+	// secretsAndConfigMaps holds the data of the Secrets and ConfigMaps that the base generates.
 	secretsAndConfigMaps map[objectRef]map[string][]byte
 
-	// spinnaker is set for Kustomize.
+	// spinnaker holds the base's Deployments. It is set only if platform is Kustomize.
 	spinnaker *spinnakerInstallation
-	// file is set for Operator if the base is a file.
+	// spinnakerServiceYAML is the content of the base if the base is a single SpinnakerService file.
 	spinnakerServiceYAML []byte
-	// hal is set for Operator and Halyard.
+	// hal is the Halyard configuration. It is set only if platform is Operator or Halyard.
 	hal *halConfig
 }
 
@@ -153,8 +154,8 @@ func decodeObject(object *yaml.Node, into any) error {
 	return nil
 }
 
-// kustomizeName returns the name by which an outer kustomization refers to a Secret. Kustomize appends a hash of the
-// content to a generated Secret and to every reference, so a reference without the hash follows later changes.
+// kustomizeName returns the name of a Secret without the content hash that kustomize appends to generated Secrets. The
+// output must refer to this name, so that kustomize updates the reference when the Secret's content changes.
 func (b *baseConfig) kustomizeName(secret string) string {
 	const hashLength, hashAlphabet = 10, "2456789bcdfghkmt"
 	i := strings.LastIndex(secret, "-")

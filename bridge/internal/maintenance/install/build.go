@@ -20,8 +20,9 @@ func kustomizeBuild(directory string) ([]byte, error) {
 	return resources.AsYaml()
 }
 
-// quietFileSystem presents the deprecated commonLabels field as the equivalent entry of labels. Releases of
-// spinnaker-kustomize use the field for each service, and kustomize writes a warning to standard error every time.
+// commonLabelsRewriter is a file system that rewrites the deprecated commonLabels field of a kustomization to the
+// equivalent labels entry. spinnaker-kustomize uses commonLabels for every service, and kustomize would print a
+// deprecation warning for each use.
 type commonLabelsRewriter struct{ filesys.FileSystem }
 
 func (f commonLabelsRewriter) ReadFile(path string) ([]byte, error) {

@@ -40,7 +40,8 @@ func newClusterReader(selected *discovery.Cluster) (*clusterReader, error) {
 	return &clusterReader{client: client, contextName: selected.Context}, nil
 }
 
-// read decodes a response, and reports whether the resource exists. action describes the request in RBAC terms.
+// read sends a request, decodes the response, and reports whether the resource exists. action describes the request for
+// error messages, such as "list deployments in all namespaces".
 func (c *clusterReader) read(ctx context.Context, request *rest.Request, action string, into any) (bool, error) {
 	result := request.MaxRetries(0).Do(ctx)
 	var status apierrors.APIStatus
@@ -73,7 +74,8 @@ func (c *clusterReader) get(ctx context.Context, namespace, resource, name strin
 		fmt.Sprintf("get %s/%s in namespace %q", resource, name, namespace), into)
 }
 
-// deployments lists the Deployments in a namespace, or the Clouddriver Deployments in all namespaces if it is empty.
+// listDeployments lists the Deployments in a namespace. If namespace is empty, it lists only the Clouddriver
+// Deployments, in all namespaces.
 func (c *clusterReader) listDeployments(ctx context.Context, namespace string) ([]appsv1.Deployment, error) {
 	request := c.client.Get().AbsPath(path.Join("/apis/apps/v1/namespaces", namespace, "deployments"))
 	action := fmt.Sprintf("list deployments in namespace %q", namespace)

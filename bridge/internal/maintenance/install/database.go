@@ -15,14 +15,14 @@ const (
 	passwordFlagsHint = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
 	sqlGuideURL       = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
 
-	// databaseSecret holds the password and the CA unless they are in an existing Secret. It is separate from
-	// keySecret, so that changing the password never touches the key.
+	// databaseSecret is the name of the generated Secret for the database password and CA, unless they are in an
+	// existing Secret. It is separate from keySecret, so that changing the password never modifies the encryption key.
 	databaseSecret = "fairlead-database"
 	passwordKey    = "password"
 	caKey          = "ca.crt"
 )
 
-// database is how bridges connect to Clouddriver's database.
+// databaseSettings describe how bridges connect to Clouddriver's database.
 type databaseSettings struct {
 	dsn, tableNamespace string
 	// password and ca are nil if the connection has none.
@@ -66,7 +66,8 @@ func (p *plan) resolveDatabase() error {
 	return p.checkDatabaseHost()
 }
 
-// checkCache rejects a Clouddriver whose cache bridges cannot write to.
+// checkCache returns an error if Clouddriver does not keep its cache in MySQL or MariaDB, the only databases that
+// bridges can write to.
 func (p *plan) checkCache() error {
 	c := p.clouddriverConfig
 	if c == nil {
@@ -85,7 +86,7 @@ func (p *plan) checkCache() error {
 				"server; pass --database-dsn %s", dsnFormat)
 		}
 	}
-	// The URL may be unresolvable. That is an error only if resolveDSN needs it.
+	// Ignore unresolvable placeholders in the URL here. resolveDSN reports them if it needs the URL.
 	if url := c.ignoringErrors().get(c.defaultPoolPrefix() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
 		return fmt.Errorf("the Clouddriver in %s uses PostgreSQL (%s), but Fairlead requires MySQL or MariaDB; "+
 			"move the cache first: %s", p.configSource, url.origin, sqlGuideURL)
@@ -108,8 +109,8 @@ func (c *springConfig) defaultPoolPrefix() string {
 	return pools + "default"
 }
 
-// userPrefix returns the settings prefix of the database user for bridges. Bridges create tables, so they prefer
-// the user that runs Clouddriver's migrations.
+// databaseUserPrefix returns the prefix of the Clouddriver settings from which bridges take their database user. It
+// prefers the user that runs Clouddriver's migrations, because bridges create tables.
 func (c *springConfig) databaseUserPrefix() string {
 	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {
 		return "sql.migration"
@@ -185,7 +186,8 @@ func (p *plan) resolvePassword() (err error) {
 	case p.previousBridge.secretKeyForFileVariable(passwordVariable) != nil &&
 		userOf(p.previousBridge.dsn()) == userOf(d.dsn):
 		ref := *p.previousBridge.secretKeyForFileVariable(passwordVariable)
-		// An earlier run copied the password. Clouddriver's configuration has the current one, if it can be read.
+		// An earlier run copied the password to databaseSecret, and the copy may be stale. Prefer the password in
+		// Clouddriver's configuration if it can be read.
 		if ref.secret == databaseSecret {
 			if current, err := p.clouddriverPassword(); err == nil && (current.text != "" || current.secret != nil) {
 				return p.usePassword(setting, current)
@@ -222,7 +224,7 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 	user := userOf(p.database.dsn)
 	for _, account := range []string{p.clouddriverConfig.databaseUserPrefix(),
 		p.clouddriverConfig.defaultPoolPrefix()} {
-		// The URL may be unresolvable if the user passed a DSN.
+		// Ignore unresolvable placeholders in the URL, which is not needed if the user passed --database-dsn.
 		c := p.clouddriverConfig.ignoringErrors()
 		url, err := parseJDBC(c.get(account + ".jdbcUrl").text)
 		if err != nil {
@@ -248,7 +250,8 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 		"as that user; %s", user, passwordFlagsHint)
 }
 
-// usePassword refers to the Secret that holds a password, or copies a literal password to databaseSecret.
+// usePassword sets the database password. If the password is in a Secret, the output refers to that Secret. A literal
+// password is copied to databaseSecret.
 func (p *plan) usePassword(setting string, password springProperty) (err error) {
 	switch {
 	case password.secret != nil:
@@ -288,7 +291,8 @@ func (p *plan) resolveCA() (err error) {
 	return err
 }
 
-// useSecret refers to an existing Secret, and checks that the Secret has the key if a cluster is available.
+// useSecret records that a setting comes from an existing Secret, and returns the reference. Except in offline mode, it
+// checks that the Secret contains the key.
 func (p *plan) useSecret(setting string, ref secretKeyRef, source string) (*secretKeyRef, error) {
 	if ref.secret == keySecret && !p.key.exists {
 		return nil, invalidf("%s: Secret %s would contain only the new encryption key; use another Secret, or pass "+
@@ -312,7 +316,8 @@ func (p *plan) useSecret(setting string, ref secretKeyRef, source string) (*secr
 	return &ref, nil
 }
 
-// checkDatabaseHost handles a database proxy in Clouddriver's pod, which other pods cannot reach.
+// checkDatabaseHost checks for a loopback database address, which indicates a proxy in Clouddriver's pod. Other pods
+// cannot reach such a proxy, so it returns an error or adds a warning.
 func (p *plan) checkDatabaseHost() error {
 	dsn, err := mysql.ParseDSN(p.database.dsn)
 	if err != nil {

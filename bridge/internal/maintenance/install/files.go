@@ -16,12 +16,12 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-// file is one file of the output.
+// outputFile is a file that the command writes to the output directory.
 type outputFile struct {
-	// documents are encoded when the file is written. If there are none, the file consists of raw.
+	// documents are the file's YAML documents. If there are none, raw is written unchanged.
 	documents []*yaml.Node
 	raw       []byte
-	// private files may contain secrets. They get mode 0600 and an entry in .gitignore.
+	// isSensitive is set if the file may contain secrets. Such a file gets mode 0600 and an entry in .gitignore.
 	isSensitive bool
 	// compactLists selects the indentation that Halyard writes, which keeps the diff of its config file small.
 	compactLists bool
@@ -36,7 +36,7 @@ func (f *outputFile) content() ([]byte, error) {
 	return encodeYAML(f.documents, f.compactLists)
 }
 
-// fileSet is the output, by slash-separated path.
+// fileSet holds the output files, keyed by their slash-separated path in the output directory.
 type fileSet map[string]*outputFile
 
 func (s fileSet) names() []string { return slices.Sorted(maps.Keys(s)) }
@@ -48,7 +48,8 @@ func (s fileSet) containsText(text string) bool {
 	})
 }
 
-// manualStep matches the comments that tell readers of the checked-in files what to edit or copy by hand.
+// manualStepCommentPattern matches the comments in the embedded manifests that describe manual edits. The command makes
+// those edits itself, so it removes the comments.
 var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For standalone bridges .*, copy to |Merge these settings |` +
 	`Uncomment if the fairlead-keys|.*FAIRLEAD_DATABASE_CA_FILE|imagePullSecrets:|Releases of spinnaker-kustomize|` +
 	`If Spinnaker runs in another namespace|If you use a different plugins-root-path|Set the same database address|` +

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// halConfig is the input of Halyard, from its directory or from a SpinnakerService.
+// halConfig is a Halyard configuration, read from Halyard's directory or from a SpinnakerService.
 type halConfig struct {
 	// document is the whole config file, and deployment is the current entry of its deploymentConfigurations.
 	document, deployment *yaml.Node
@@ -20,7 +20,7 @@ type halConfig struct {
 	name string
 	// profiles are the user's profiles, by file name.
 	profiles map[string]profileFile
-	// settings are the documents in service-settings, by service.
+	// serviceSettings holds the files in the service-settings directory, by service name.
 	serviceSettings map[string]*yaml.Node
 }
 

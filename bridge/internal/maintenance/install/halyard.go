@@ -14,7 +14,8 @@ import (
 	"github.com/fairlead/fairlead/operator"
 )
 
-// halyardFragment holds the settings for ~/.hal/config if there is no base to merge them into.
+// halyardFragmentFile is the output file with the settings that the user must merge into ~/.hal/config by hand. It is
+// written only if --base is not set.
 const halyardFragmentFile = halyardDir + "/deployment-environment.yml"
 
 // renderHalyard generates a kustomization with the resources that Halyard does not create, and a directory with the
@@ -131,7 +132,8 @@ func (p *plan) checkHalyardSecrets() error {
 	return nil
 }
 
-// mergeProfile merges settings into the last document of the user's profile that is always active.
+// mergeProfile merges the generated settings into a copy of the user's profile. It uses the last YAML document that has
+// no activation condition, so that the settings always apply.
 func mergeProfile(userConfig profileFile, generated *outputFile) (*outputFile, error) {
 	documents, err := parseUserYAML(userConfig.origin, userConfig.content)
 	if err != nil {
@@ -159,8 +161,9 @@ func mergeProfile(userConfig profileFile, generated *outputFile) (*outputFile, e
 	return &outputFile{documents: documents, isSensitive: true}, nil
 }
 
-// removeRespelled removes the user's values for the settings in ours, wherever they are spelled differently, such as
-// "kubernetes.enabled: false". Otherwise the merged profile would define a setting twice.
+// removeOverriddenSettings removes the settings from n that generated also defines. It matches every spelling that
+// Spring accepts, such as the dotted key "kubernetes.enabled". Otherwise the merged profile could define a setting
+// twice.
 func removeOverriddenSettings(n *yaml.Node, prefix string, generated *yaml.Node) {
 	values := map[string]springProperty{}
 	flatten(values, "", generated, "")
@@ -175,7 +178,8 @@ func removeOverriddenSettings(n *yaml.Node, prefix string, generated *yaml.Node)
 	}
 }
 
-// serviceSettings returns the settings of one service, and the name of the volume at the plugin directory.
+// renderServiceSettings returns the service-settings file for one service, merged with the user's file. It also returns
+// the name of the volume that is mounted at the plugin directory.
 func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, template *outputFile) (*outputFile, string,
 	error) {
 	generated := &outputFile{documents: []*yaml.Node{cloneNode(template.documents[0])}}
@@ -186,7 +190,8 @@ func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, temp
 	}
 	p.setUserAndGroupIDs(kubernetes)
 
-	// A directory can have only one volume. If the user has one for other plugins, the init container writes to it.
+	// Only one volume can be mounted at the plugin directory. If the user already mounts one for other plugins,
+	// Fairlead's init container writes to that volume.
 	volume := pluginContainer
 	if p.spinnaker != nil && userConfig == nil {
 		volume = cmp.Or(volumeAt(p.spinnaker.primaryClouddriver(), p.pluginsDirectory()), volume)
@@ -226,8 +231,9 @@ func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, temp
 // mergeEnvironment adds the init container, the sidecar and the affinity for one service to a deploymentEnvironment.
 func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, pluginVolume string) {
 	first := func(section string) *yaml.Node { return child(template, section).Content[1] }
-	// Halyard uses the entry for all of Clouddriver only if the service has no entry. A new entry for the service would
-	// therefore hide the user's containers.
+	// key returns the entry of a section to edit. Halyard uses the shared "clouddriver" entry only if the service has
+	// no entry of its own. If only the shared entry is set, edit it, because a new entry would hide the user's
+	// containers.
 	key := func(section string) string {
 		isSet := func(key string) bool {
 			n := child(environment, section, key)
@@ -273,7 +279,8 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 	}
 	putItem(ensureMapping(environment, "sidecars"), key("sidecars"), bridge)
 
-	// The template spreads the pods that agents connect to. The user's own affinity takes precedence.
+	// Add the template's affinity, which spreads the pods that agents connect to, unless the user has configured an
+	// affinity.
 	if own := child(environment, "affinity", key("affinity")); service == p.clouddriverServices[0] &&
 		(own == nil || len(own.Content) == 0) {
 		setKey(ensureMapping(environment, "affinity"), key("affinity"), first("affinity"))

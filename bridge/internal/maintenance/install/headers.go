@@ -8,8 +8,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// keepLargerHeaderLimits removes the limits from a profile that would lower those in the user's spinnaker-local.yml.
-// Only Halyard and the operators need this. With spinnaker-kustomize, the user's profiles take precedence.
+// keepLargerHeaderLimits replaces each HTTP header limit in the generated profile with the limit in the user's
+// spinnaker-local.yml, if the user's is larger. Only Halyard and the operators need this. With spinnaker-kustomize, the
+// user's profiles take precedence anyway.
 func (p *plan) keepLargerHeaderLimits(profile *yaml.Node) {
 	if p.base.hal == nil {
 		return

@@ -4,7 +4,7 @@ import "context"
 
 // Result describes the output. It contains no secrets.
 type Result struct {
-	// Context is the kubeconfig context that was read. It is empty offline.
+	// Context is the name of the kubeconfig context that was used. It is empty in offline mode.
 	Context  string    `json:"context,omitempty"`
 	Settings []Setting `json:"settings"`
 	// Files are relative to the output directory.
@@ -21,7 +21,7 @@ type Setting struct {
 	Assumed bool   `json:"assumed,omitempty"`
 }
 
-// Step is something that the user does next.
+// Step is an action that the user must take to finish the installation.
 type Step struct {
 	Description string   `json:"description"`
 	Commands    []string `json:"commands,omitempty"`

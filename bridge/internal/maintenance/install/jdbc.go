@@ -24,7 +24,7 @@ type jdbcURL struct {
 var jdbcPattern = regexp.MustCompile(
 	`^jdbc:(?:aws-wrapper:)?(?:mysql|mariadb)(?::[a-z]+)?://([^/?,]*)[^/?]*/([\w$-]+)(?:\?(.*))?$`)
 
-// parseJDBC returns errors that do not quote the URL, because it may contain a password.
+// parseJDBC parses a JDBC URL. Its errors never quote the URL, because the URL may contain a password.
 func parseJDBC(text string) (*jdbcURL, error) {
 	m := jdbcPattern.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {

@@ -16,12 +16,14 @@ const (
 	keySecret        = "fairlead-keys"
 	keySecretDataKey = "key"
 
-	// keyTypePrefix starts the type of every generated key Secret, and a random suffix completes it. The type of a
-	// Secret is immutable, so the API server rejects a generated Secret if any other Secret of that name exists. This
-	// protects the key when the command cannot see it: offline, or when two runs precede the first apply.
+	// keyTypePrefix is the prefix of the type of a generated key Secret; the rest of the type is random. A Secret's
+	// type is immutable, so the API server refuses to replace an existing key with a newly generated one. This protects
+	// a key that the command cannot detect, such as in offline mode or when the command runs twice before the first
+	// apply.
 	keyTypePrefix = "fairlead.io/encryption-key-"
 
-	// existingKeyAnnotation on the Service for agents records --existing-key, so that later runs also omit the Secret.
+	// existingKeyAnnotation is set on the agent-facing Service if the user passed --existing-key. Later runs read it
+	// and also omit the key Secret from their output.
 	existingKeyAnnotation = "fairlead.io/existing-key"
 )
 
@@ -29,7 +31,7 @@ const (
 type encryptionKey struct {
 	// exists is false if this run generated the key.
 	exists bool
-	// recordExisting is true if the output needs existingKeyAnnotation.
+	// needsExistingKeyAnnotation is true if the output must set existingKeyAnnotation on the agent-facing Service.
 	needsExistingKeyAnnotation bool
 	// secretType and data are empty if the output omits the Secret.
 	secretType string
@@ -86,7 +88,8 @@ func (p *plan) resolveKey(ctx context.Context) error {
 			p.protectKeyFromPrune()
 		}
 	case generatedEarlier:
-		// The Secret is among the resources that the user applies. If the output omitted it, a prune would delete it.
+		// An earlier run generated the Secret, so keep it in the output. Otherwise "kubectl apply --prune" would delete
+		// it.
 		p.key.secretType, p.key.data = string(live.Type), live.Data
 		p.recordSetting(setting, "Secret "+keySecret+", copied unchanged", "the cluster")
 	case found:

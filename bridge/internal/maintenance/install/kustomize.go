@@ -123,7 +123,7 @@ func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*y
 			len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
 			removeKeys(pod, "topologySpreadConstraints") // The patch would replace the user's constraint.
 		}
-		// The containers read their Secrets through the pod's group.
+		// Set fsGroup, because the containers need group access to read their mounted Secrets.
 		setKey(ensureMapping(pod, "securityContext"), "fsGroup", numberNode(defaultClouddriverUID))
 		p.editPod(pod)
 
@@ -145,8 +145,8 @@ func jarMount(directory string) *yaml.Node {
 		path.Join(directory, pluginJar)))
 }
 
-// profilePatches adapts a JSON patch that adds a profile to volume 0. The user's own patches may have moved the
-// configuration volume, so the result has one patch for each index.
+// profilePatches adapts the template's JSON patch, which adds a profile to the volume at index 0. The user's patches
+// may have moved the configuration volume, so it returns one patch for each index that the Deployments use.
 func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
 	services := strings.Split(scalarAt(template, "target", "name"), "|")
 	byIndex := map[int][]string{}
@@ -189,7 +189,8 @@ func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err er
 	return patches, nil
 }
 
-// configVolumeIndex returns the index that the projected configuration volume has without Fairlead, or -1.
+// configVolumeIndex returns the index of the Deployment's projected configuration volume, not counting Fairlead's own
+// volumes. It returns -1 if there is no such volume.
 func configVolumeIndex(d *appsv1.Deployment) int {
 	volumes := slices.DeleteFunc(slices.Clone(d.Spec.Template.Spec.Volumes),
 		func(v corev1.Volume) bool { return strings.HasPrefix(v.Name, "fairlead") })

@@ -36,7 +36,7 @@ func (p *plan) renderOperator(files fileSet) error {
 		p.editAgentService(files[componentDir+"/service.yml"].root())
 	}
 	if p.pluginsPath != "" || p.deployedSpinnaker != nil {
-		// Halyard sets no plugin directory for some Spinnaker versions.
+		// Set the plugin directory explicitly, because Halyard does not set one for some Spinnaker versions.
 		setKey(ensureMapping(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
 			scalarNode(p.pluginsDirectory()))
 	}
@@ -62,7 +62,8 @@ func (p *plan) renderOperator(files fileSet) error {
 	return err
 }
 
-// moveJar mounts the plugin in the user's plugin directory, if the component does not mount it there.
+// remountPluginJar changes the mount path of the plugin jar to the user's plugin directory, unless the jar is already
+// mounted there.
 func (p *plan) remountPluginJar(pod *yaml.Node) {
 	if p.pluginsPath == "" {
 		return
@@ -95,7 +96,8 @@ func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.No
 	return podSpec(source["deployment.yml"].root()), nil
 }
 
-// removeSidecar turns a patch for a sidecar into one for standalone bridges.
+// removeSidecar converts a pod patch for a sidecar bridge to one for standalone bridges. It removes the bridge
+// container and its volumes, and mounts the plugin's certificate.
 func removeSidecar(pod, standalone *yaml.Node) {
 	const certificate = "fairlead-certificate"
 	removeItems(pod, "containers", bridgeContainer)

@@ -23,8 +23,8 @@ import (
 // Method is a way to install the plugin and the bridge.
 type Method string
 
-// The first three methods are the tools that install Spinnaker, and add the bridge as a sidecar. Standalone runs the
-// bridge as a separate Deployment, and adds the plugin with whichever of those tools installed Spinnaker.
+// Kustomize, Operator and Halyard name the tool that installed Spinnaker, and add the bridge as a sidecar of
+// Clouddriver. Standalone runs the bridge as a separate Deployment, and uses that same tool to add only the plugin.
 const (
 	Kustomize  Method = "kustomize"
 	Operator   Method = "operator"
@@ -37,7 +37,7 @@ func Methods() []string {
 	return []string{string(Kustomize), string(Operator), string(Halyard), string(Standalone)}
 }
 
-// Options are the flags of "fairlead install". An empty field is detected, or has a default.
+// Options are the flags of "fairlead install". If a field is empty, its value is detected or a default is used.
 type Options struct {
 	Method    Method
 	Registry  string

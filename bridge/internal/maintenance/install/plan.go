@@ -21,7 +21,7 @@ const (
 	halyardPluginsPath   = "/opt/clouddriver/plugins"
 	kustomizePluginsPath = "/opt/clouddriver/lib/plugins"
 
-	// imageUser is the user in Clouddriver's images.
+	// defaultClouddriverUID is the user ID that Clouddriver's images run as.
 	defaultClouddriverUID = 10111
 )
 
@@ -29,10 +29,10 @@ const (
 type plan struct {
 	Options
 	base baseConfig
-	// cluster and live are nil offline.
+	// cluster and deployedSpinnaker are nil in offline mode.
 	cluster           *clusterReader
 	deployedSpinnaker *spinnakerInstallation
-	// previous is nil on a first install, and offline.
+	// previousBridge is the bridge that is already installed. It is nil on a first install and in offline mode.
 	previousBridge *previousBridge
 	readData       dataReader
 
@@ -40,7 +40,8 @@ type plan struct {
 	platform   Method
 	standalone bool
 	namespace  string
-	// spinnaker is nil if neither the base nor the cluster has Deployments. config is nil if there is neither.
+	// spinnaker holds the Deployments from the base or, if the base has none, from the cluster. It is nil if neither
+	// has Deployments. clouddriverConfig is nil if there is no base and the command runs offline.
 	spinnaker         *spinnakerInstallation
 	clouddriverConfig *springConfig
 	configSource      string
@@ -49,7 +50,8 @@ type plan struct {
 	// pluginsPath is empty unless the user has a plugin directory that Fairlead must share.
 	pluginsPath string
 	openShift   bool
-	// user, group and fsGroup are nil unless Clouddriver's pod sets them.
+	// runAsUser, runAsGroup and fsGroup are copied from Clouddriver's security context. Each is nil if Clouddriver does
+	// not set it.
 	runAsUser, runAsGroup, fsGroup *int64
 	fiatURL, pullSecret            string
 	// bridgeConfig is nil if the output has the default configuration.
@@ -59,7 +61,7 @@ type plan struct {
 	agentAccess  agentAccess
 
 	result Result
-	// prerequisites are the steps that precede the apply.
+	// prerequisites are the steps that the user must complete before applying the output.
 	prerequisites []Step
 }
 
@@ -168,7 +170,8 @@ func (p *plan) resolveMethod() error {
 	if p.deployedSpinnaker != nil {
 		d := p.deployedSpinnaker.primaryClouddriver()
 		detected := detectInstallMethod(d)
-		// A kustomization may hold manifests that Halyard once generated, with Halyard's labels.
+		// Accept a kustomization as the base of a Halyard installation, because it may contain manifests that were
+		// exported from Halyard with their labels.
 		exported := detected == Halyard && p.base.platform == Kustomize
 		if p.platform != "" && p.platform != detected && !exported {
 			return invalidf("%s selects method %s, but Deployment %s in namespace %q needs method %s; correct %s or "+
@@ -203,8 +206,9 @@ func (p *plan) resolveMethod() error {
 	return nil
 }
 
-// readConfig reads Clouddriver's configuration. A kustomization takes precedence over the cluster, because applying
-// the output also applies the base. For the other methods, only the cluster has the generated profiles.
+// readConfig reads Clouddriver's configuration. If the base is a kustomization, it takes precedence over the cluster,
+// because applying the output also applies the base. With Halyard or an operator, the cluster takes precedence, because
+// only the cluster has the profiles that Halyard generates.
 func (p *plan) readConfig(ctx context.Context) (err error) {
 	cache := map[objectRef]map[string][]byte{}
 	p.readData = func(ref objectRef) (data map[string][]byte, err error) {
@@ -240,7 +244,7 @@ func (p *plan) resolveServices() error {
 		}
 	case p.Split == nil:
 		p.clouddriverServices = []string{"clouddriver"}
-		if p.platform != Operator { // The operator's component handles both layouts.
+		if p.platform != Operator { // The operator's component works whether or not Clouddriver is split.
 			p.recordDefault("Clouddriver", "not split", "--split-clouddriver")
 		}
 		return nil
@@ -294,7 +298,8 @@ func (p *plan) resolveUser(ctx context.Context) (err error) {
 	case p.runAsUser != nil && *p.runAsUser != 0:
 		p.recordSetting(setting, strconv.FormatInt(*p.runAsUser, 10), source)
 	case p.runAsUser != nil:
-		// Fairlead's containers never run as root, and a Clouddriver that does can read their files.
+		// Clouddriver runs as root. Use the default user, because Fairlead's containers never run as root. Clouddriver
+		// can still read their files.
 		p.runAsUser, p.runAsGroup = nil, nil
 		p.recordSetting(setting, strconv.Itoa(defaultClouddriverUID), "Clouddriver runs as root")
 	case p.cluster != nil || p.OpenShift != nil:
@@ -363,7 +368,8 @@ func (p *plan) pluginsDirectory() string {
 	return cmp.Or(p.pluginsPath, halyardPluginsPath)
 }
 
-// warnAboutHiddenPlugins is for outputs that mount an empty volume at the plugin directory.
+// warnAboutHiddenPlugins adds a warning if Clouddriver has other plugins enabled. It is called when the output mounts
+// an empty volume at the plugin directory, which hides any plugins in Clouddriver's image.
 func (p *plan) warnAboutHiddenPlugins() {
 	if p.clouddriverConfig == nil {
 		return

@@ -66,7 +66,8 @@ func (b *previousBridge) dsn() string {
 	return b.envValue(dsnVariable)
 }
 
-// file returns the key of the Secret that supplies the file that a variable names.
+// secretKeyForFileVariable returns the Secret key that is mounted at the path in the named environment variable. It
+// returns nil if the variable is not set or no Secret provides the file.
 func (b *previousBridge) secretKeyForFileVariable(name string) *secretKeyRef {
 	if b.envValue(name) == "" {
 		return nil
@@ -74,12 +75,14 @@ func (b *previousBridge) secretKeyForFileVariable(name string) *secretKeyRef {
 	return mountedSecretKey(b.deployment, b.container, b.envValue(name))
 }
 
-// warnAboutDroppedVariables lists the variables that the user added to the installed bridge.
+// warnAboutDroppedVariables warns about FAIRLEAD_ environment variables that the installed bridge has but the output
+// does not set.
 func (p *plan) warnAboutDroppedVariables(files fileSet) {
 	if p.previousBridge == nil {
 		return
 	}
-	// Only a sidecar needs these variables, and the command generates them.
+	// Do not warn about these variables. The command generates them for a sidecar, and standalone bridges do not need
+	// them.
 	sidecarVariables := []string{"FAIRLEAD_PLUGIN_SECRET_FILE", "FAIRLEAD_PLUGIN_OUTLIVE"}
 	var dropped []string
 	for _, e := range p.previousBridge.container.Env {

@@ -27,8 +27,8 @@ func splitClouddriverServices() []string {
 	return []string{"clouddriver-rw", "clouddriver-caching", "clouddriver-ro", "clouddriver-ro-deck"}
 }
 
-// clouddriverRank orders Clouddriver's services, starting with the one that agents connect to. It returns -1 for
-// other services.
+// clouddriverRank returns the sort order of a Clouddriver Deployment. The service that agents connect to has the lowest
+// rank. It returns -1 if the Deployment does not run Clouddriver.
 func clouddriverRank(d *appsv1.Deployment) int {
 	return slices.Index(slices.Insert(splitClouddriverServices(), 1, "clouddriver"), serviceName(d))
 }
@@ -65,14 +65,16 @@ func findContainer(d *appsv1.Deployment, name string) *corev1.Container {
 	return nil
 }
 
-// spinnaker is the Deployments of one installation, from the cluster or from a built kustomization.
+// spinnakerInstallation holds the Deployments of one Spinnaker installation, from the cluster or from a built
+// kustomization.
 type spinnakerInstallation struct {
 	deployments []appsv1.Deployment
-	// clouddrivers is not empty. Agents connect to the first one.
+	// clouddrivers holds the Clouddriver Deployments, and is never empty. Agents connect to the first Deployment.
 	clouddrivers []*appsv1.Deployment
 }
 
-// findSpinnaker returns nil if no Deployment runs Clouddriver. location describes the Deployments in errors.
+// findSpinnaker returns the installation that deployments belong to, or nil if none of them runs Clouddriver. location
+// names the source of the Deployments in error messages.
 func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnakerInstallation, error) {
 	s := &spinnakerInstallation{deployments: deployments}
 	for i := range deployments {
@@ -99,7 +101,8 @@ func findSpinnaker(deployments []appsv1.Deployment, location string) (*spinnaker
 
 func (s *spinnakerInstallation) primaryClouddriver() *appsv1.Deployment { return s.clouddrivers[0] }
 
-// installedWith returns the tool that created a Deployment. The operators run Halyard, and own what it generates.
+// detectInstallMethod returns the tool that created a Deployment. It checks for an operator first, because the
+// operators run Halyard internally and their Deployments can have Halyard's labels.
 func detectInstallMethod(d *appsv1.Deployment) Method {
 	managedBy := d.Labels[managedByLabel]
 	switch {
@@ -114,7 +117,8 @@ func detectInstallMethod(d *appsv1.Deployment) Method {
 	return Kustomize
 }
 
-// locate finds Spinnaker in the cluster. If the namespace was not selected, locate searches all namespaces.
+// locateSpinnaker finds Spinnaker in the cluster. If selected is false, namespace is only a default, and all namespaces
+// are searched first.
 func (c *clusterReader) locateSpinnaker(ctx context.Context, namespace string, selected bool) (*spinnakerInstallation,
 	error) {
 	if !selected {

@@ -48,12 +48,14 @@ type springConfig struct {
 	err              error
 }
 
-// foldKey maps the spellings that Spring treats as equal to one key: sql.table-namespace, SQL_TABLENAMESPACE.
+// normalizeKey returns the same key for all spellings that Spring treats as equal, such as sql.table-namespace and
+// SQL_TABLENAMESPACE.
 func normalizeKey(key string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "", ".", "").Replace(key))
 }
 
-// newSpringConfig loads files, whose keys are paths relative to the configuration directory.
+// newSpringConfig builds the configuration from profile files and environment variables. The keys of files are paths
+// relative to the configuration directory.
 func newSpringConfig(files map[string]profileFile, env map[string]springProperty, read dataReader) (*springConfig,
 	error) {
 	c := &springConfig{overrides: map[string]springProperty{}, fileProperties: map[string]springProperty{},
@@ -147,7 +149,7 @@ func matchesProfiles(expression string, active []string) bool {
 	})
 }
 
-// flatten stores each value of a tree under its folded path. A list becomes a comma-separated value.
+// flatten stores each value of a YAML tree under its normalized key. A list becomes a comma-separated value.
 func flatten(into map[string]springProperty, key string, n *yaml.Node, origin string) {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -179,7 +181,7 @@ func (c *springConfig) get(key string) springProperty {
 	return value
 }
 
-// probe returns a copy whose failed lookups do not affect c.
+// ignoringErrors returns a copy of c for optional lookups. A failed lookup in the copy does not set c.err.
 func (c *springConfig) ignoringErrors() *springConfig {
 	copied := *c
 	return &copied
@@ -187,7 +189,8 @@ func (c *springConfig) ignoringErrors() *springConfig {
 
 func (c *springConfig) isTrue(key string) bool { return strings.EqualFold(c.get(key).text, "true") }
 
-// reference is like get, but does not read a Secret that holds the whole value.
+// getWithoutReadingSecret is like get, but if the whole value comes from a Secret, it returns only the reference to
+// that Secret.
 func (c *springConfig) getWithoutReadingSecret(key string) springProperty {
 	value, _ := c.lookup(key)
 	return c.expand(key, value, 0)
@@ -201,7 +204,7 @@ func (c *springConfig) lookup(key string) (springProperty, bool) {
 	return value, ok
 }
 
-// keys returns the sorted folded keys that start with a prefix.
+// keysWithPrefix returns the normalized keys that start with prefix, in sorted order.
 func (c *springConfig) keysWithPrefix(prefix string) []string {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(c.fileProperties)), maps.Keys(c.overrides))
 	slices.Sort(all)

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// outputPath returns the path of a file in the output, as a word of a shell command.
+// outputPath returns the path of an output file, quoted for use in a shell command.
 func (p *plan) outputPath(name string) string {
 	return shell.Word(filepath.Join(p.OutputDir, filepath.FromSlash(name)))
 }
@@ -34,8 +34,8 @@ func (p *plan) kubectlCommand(namespaced bool) string {
 	return "kubectl" + p.clusterFlags("")
 }
 
-// cliPrefix returns the start of a command that reaches the new bridges. It uses the flags with the prefix, because
-// "agent join" has its own --namespace.
+// cliPrefix returns the "fairlead" command with the flags that select the new bridges. It uses the --bridge- form of
+// the flags, because "agent join" has its own --namespace flag.
 func (p *plan) cliPrefix() string {
 	if p.namespace != discovery.DefaultNamespace {
 		return "fairlead" + p.clusterFlags("bridge-") + " --bridge-namespace " + p.namespace
@@ -43,7 +43,7 @@ func (p *plan) cliPrefix() string {
 	return "fairlead" + p.clusterFlags("bridge-")
 }
 
-// steps returns what the user does to finish the install.
+// nextSteps returns the steps that the user must take to finish the installation.
 func (p *plan) nextSteps() []Step {
 	steps := slices.Clone(p.prerequisites)
 	add := func(description string, commands ...string) { steps = append(steps, Step{description, commands}) }

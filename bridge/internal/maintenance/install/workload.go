@@ -106,7 +106,7 @@ func mountedProfiles(d *appsv1.Deployment, read dataReader) (map[string]profileF
 // variableReference matches the $(NAME) syntax, which the kubelet replaces with the value of an earlier variable.
 var variableReferencePattern = regexp.MustCompile(`\$\(([\w.-]+)\)`)
 
-// environment returns the variables of a container.
+// readContainerEnv returns the environment variables of a container, including those from Secrets and ConfigMaps.
 func readContainerEnv(c *corev1.Container, read dataReader) (map[string]springProperty, error) {
 	env := map[string]springProperty{}
 	for _, from := range c.EnvFrom {
@@ -174,7 +174,8 @@ func literalEnvValue(c *corev1.Container, name string) string {
 	return ""
 }
 
-// mountedSecretKey returns the key of the Secret that a container sees as a file, or nil if no Secret supplies it.
+// mountedSecretKey returns the Secret key that is mounted at the path file in a container, or nil if no Secret provides
+// the file.
 func mountedSecretKey(d *appsv1.Deployment, c *corev1.Container, file string) *secretKeyRef {
 	directory, name := path.Split(file)
 	for _, mount := range c.VolumeMounts {

@@ -47,8 +47,8 @@ func relativePath(directory, target string) (string, error) {
 	return filepath.ToSlash(relative), err
 }
 
-// write stages the files next to a directory, calls verify on the staged copy, and then moves the files into place.
-// Relative paths to the base are the same from both locations.
+// write writes the files to a staging directory, calls verify on it, and then moves the files to directory. The staging
+// directory has the same parent as directory, so relative paths to the base work from both.
 func (s fileSet) write(directory string, verify func(staged string) error) (err error) {
 	if directory, err = resolvePath(directory); err != nil {
 		return err
@@ -105,8 +105,8 @@ func (f *outputFile) write(path string) error {
 	return os.WriteFile(path, content, mode)
 }
 
-// publish renames the staged directory. An existing empty directory is filled instead, because it may be the working
-// directory of the user's shell.
+// moveIntoPlace renames the staging directory to directory. If directory already exists, the files are moved into it
+// instead, because it may be the working directory of the user's shell.
 func moveIntoPlace(staged, directory string) error {
 	if _, err := os.Stat(directory); errors.Is(err, fs.ErrNotExist) {
 		if err := os.Chmod(staged, 0o755); err != nil {
@@ -132,7 +132,8 @@ func moveIntoPlace(staged, directory string) error {
 	return nil
 }
 
-// verify builds the staged output as kubectl will, so that a base that the component does not fit fails now.
+// verifyOutput builds the staged output with kustomize. If Fairlead's component does not apply to the base, this
+// command then fails instead of a later "kubectl apply".
 func (p *plan) verifyOutput(staged string) error {
 	if !isFile(filepath.Join(staged, kustomizationFile)) {
 		return nil

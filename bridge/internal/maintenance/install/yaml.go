@@ -56,7 +56,8 @@ func parseUserYAML(name string, content []byte) ([]*yaml.Node, error) {
 	return documents, nil
 }
 
-// checkDuplicateKeys rejects a file in which a later key would discard the settings merged into an earlier one.
+// checkDuplicateKeys returns an error if a mapping has a duplicate key. Fairlead's settings would be merged into the
+// first occurrence, and the second occurrence would then override them.
 func checkDuplicateKeys(name string, document *yaml.Node) (err error) {
 	walk(document, func(n *yaml.Node) {
 		seen := map[string]bool{}
@@ -186,7 +187,7 @@ func itemName(item *yaml.Node) string {
 	return scalarAt(item, "name") + scalarAt(item, "id") + scalarAt(item)
 }
 
-// findItem returns the item of a list that has a name, or nil.
+// findItem returns the list item with the given name, or nil if there is none.
 func findItem(n *yaml.Node, name string) *yaml.Node {
 	for _, item := range listItems(n) {
 		if itemName(item) == name {

@@ -1,5 +1,5 @@
-// Package scrub removes cluster messages that may contain Secret data from the operation history and the group journal.
-// A failed pass is retried and never stops the bridge.
+// Package scrub removes error messages from Kubernetes clusters, which may quote Secret data, from the operation
+// history and the rollout journal. A failed pass is retried and never stops the bridge.
 package scrub
 
 import (
@@ -14,9 +14,11 @@ import (
 
 const (
 	scrubInterval = 10 * time.Minute
-	// scrubOverlap covers operations that end within Clouddriver's usual timeouts.
+	// scrubOverlap is how far back a regular pass rechecks operations that an earlier pass may have seen unfinished. It
+	// covers operations that end within Clouddriver's usual timeouts.
 	scrubOverlap = time.Hour
-	// A deep scrub runs at startup and once in each deepScrubInterval. It covers the longest possible operation.
+	// A deep scrub is a pass that goes back far enough to cover the longest possible operation. It runs at startup and
+	// then once every deepScrubInterval.
 	deepScrubInterval = 24 * time.Hour
 	deepScrubOverlap  = limits.OperationTimeout + deepScrubInterval + scrubOverlap
 )

@@ -41,7 +41,8 @@ func NewRedactor(secrets ...string) *Redactor {
 	return r
 }
 
-// secretPatterns match text that looks like a secret. Capture groups are preserved.
+// secretPatterns match text that looks like a secret. Redact keeps the text of the capture groups and replaces the rest
+// of each match.
 var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
 	regexp.MustCompile(`\b(fl[ta]_)[A-Za-z0-9_-]{6,}`),

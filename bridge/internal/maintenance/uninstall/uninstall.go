@@ -64,7 +64,8 @@ func (d *Database) Address() string { return d.store.Address() }
 type Leftovers struct {
 	// Bridges are the names of the running bridges.
 	Bridges []string
-	// Accounts maps each account that was not released to the types for which it has cached rows or links.
+	// Accounts maps each account that is still registered with Fairlead to the cache types for which it has rows or
+	// links.
 	Accounts map[string][]string
 	// References are the accounts stored in Clouddriver that reference a kubeconfig in Fairlead's tables.
 	References []string
@@ -77,8 +78,8 @@ func (r Leftovers) IsEmpty() bool {
 	return len(r.Bridges)+len(r.Accounts)+len(r.References)+len(r.Tables) == 0
 }
 
-// FindLeftovers returns what is left of Fairlead. It checks the accounts in Fairlead's tables, and also reports any
-// cached data of extraAccounts, regardless of who wrote it.
+// FindLeftovers returns the Fairlead data that remains in the database. It checks the cache for the accounts in
+// Fairlead's tables and for extraAccounts. Cached data of extraAccounts is reported even if Clouddriver wrote it.
 func (d *Database) FindLeftovers(ctx context.Context, extraAccounts ...string) (Leftovers, error) {
 	leftovers := Leftovers{Accounts: map[string][]string{}}
 	var err error
@@ -148,9 +149,9 @@ func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, e
 	return slices.Sorted(maps.Keys(types)), nil
 }
 
-// Remove deletes the rows and links of all accounts that were not released, and then drops Fairlead's tables. It calls
-// progress after each step. It fails while a bridge is running, or while Clouddriver references a kubeconfig that would
-// be lost. It is safe to repeat.
+// Remove deletes the cached rows and links of all accounts that are still registered with Fairlead, and then drops
+// Fairlead's tables. It calls progress after each step. It fails if a bridge is running, or if a Clouddriver account
+// references a kubeconfig in those tables. It is safe to call Remove again.
 func (d *Database) Remove(ctx context.Context, progress func(step string)) (err error) {
 	bridges, err := d.runningBridges(ctx)
 	if err != nil {
