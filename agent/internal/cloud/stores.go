@@ -44,7 +44,7 @@ func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region str
 	return url.Parse(strings.TrimSuffix(address, "/"))
 }
 
-// doSigned signs a request for an AWS service and sends it.
+// doSignedRequest signs a request for an AWS service and sends it.
 func (c *Cloud) doSignedRequest(ctx context.Context, service, region string, request *http.Request,
 	body []byte) ([]byte, error) {
 	keys, _, err := c.awsCredentials(ctx, AWS{Region: region})

@@ -152,7 +152,8 @@ func (b *builder) addAccountWarning(a *Account, key, text string) {
 // problemKeyPattern matches the key path at the start of an account's error message.
 var problemKeyPattern = regexp.MustCompile(`^[A-Za-z]+(?:\[\d+\])?(?:\.[A-Za-z]+)*`)
 
-// withPosition prefixes an account's error with the file and line of its key, or of the account if the key is absent.
+// withPosition prefixes an account's error with a file and line. The line is that of the key that the error names, or
+// that of the account if the key is not in the file.
 func (b *builder) withPosition(account *yaml.Node, problem error) error {
 	line, n := account.Line, account
 	for name := range strings.SplitSeq(problemKeyPattern.FindString(problem.Error()), ".") {

@@ -10,8 +10,8 @@ type Change struct{ Key, Before, Now string }
 
 func (c Change) String() string { return c.Key + ": " + c.Before + " → " + c.Now }
 
-// armoryBehavior describes what each ignored key did in the Armory Scale Agent. Keys that are not listed had no effect
-// there either, or belong to Clouddriver.
+// armoryBehaviorByKey describes what each ignored key did in the Armory Scale Agent. Keys that are not listed had no
+// effect there either, or belong to Clouddriver.
 func armoryBehaviorByKey() map[string]string {
 	const (
 		throttling = "limited concurrent list requests"

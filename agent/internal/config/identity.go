@@ -64,7 +64,7 @@ type tlsDocument struct {
 	ClientKeyPasswordFile string `yaml:"clientKeyPasswordFile"`
 }
 
-// tokenPrefix is the prefix of every enrollment token.
+// enrollmentTokenPrefix is the prefix of every enrollment token.
 const enrollmentTokenPrefix = "flt_"
 
 // buildIdentity processes clouddriver.auth and the client certificate settings in clouddriver.tls.
@@ -181,7 +181,7 @@ func (b *builder) buildToken(value, file, envToken string) {
 	}
 }
 
-// tokenSource returns the source for a literal token or a secret reference.
+// parseTokenSource returns the source for a literal token or a secret reference.
 func (b *builder) parseTokenSource(key, value string) TokenSource {
 	if !secrets.IsReference(value) {
 		return StaticToken(value)

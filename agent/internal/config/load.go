@@ -178,7 +178,7 @@ func withLocalOverride(file string) (files []string, notes []Note) {
 	return files, notes
 }
 
-// filesAt returns the base file and the local override at a location, if they exist.
+// findFilesAt returns the base file and the local override at a location, if they exist.
 func findFilesAt(location string) ([]string, error) {
 	var files []string
 	for _, suffix := range []string{"", "-local"} {
@@ -202,7 +202,7 @@ func findFilesAt(location string) ([]string, error) {
 	return files, nil
 }
 
-// overlay merges override into base. Mappings are merged key by key, and other values are replaced.
+// mergeNodes merges override into base. Mappings are merged key by key, and other values are replaced.
 func mergeNodes(base, override *yaml.Node) *yaml.Node {
 	if base == nil || override == nil {
 		if override == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// authorizations lists Fiat's permission types.
+// fiatAuthorizations lists Fiat's permission types.
 var fiatAuthorizations = []string{"READ", "WRITE", "EXECUTE", "CREATE"}
 
 // noRolesMessage is the error for empty permissions, for example when their lines are commented out.

@@ -65,8 +65,8 @@ var deploymentPodNamePattern = regexp.MustCompile(
 	`^(.+)-[bcdfghjklmnpqrstvwxz2456789]{6,10}-[bcdfghjklmnpqrstvwxz2456789]{5}$`)
 
 // resolveZone returns the agent's zone, which is normally the configured zone. If an Armory Scale Agent file sets no
-// zone, the zone is DEPLOYMENT_NAMESPACE, as in that agent, so that existing account assignments still match. If a
-// Fairlead file sets no zone, the zone is empty and agents are grouped by identity.
+// zone, the zone is "<deployment>_<namespace>", as in that agent, so that existing account assignments still match. If
+// a Fairlead file sets no zone, the zone is empty and agents are grouped by identity.
 func (b *builder) resolveZone(configured string, trees []*configTree) string {
 	if configured = strings.TrimSpace(configured); configured != "" {
 		return configured

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// tree is the parsed content of one file, validated against the known keys.
+// configTree is the parsed content of one file, validated against the known keys.
 type configTree struct {
 	file string
 	root *yaml.Node
@@ -33,7 +33,7 @@ type configTree struct {
 type ignoredKey struct {
 	path, reason string
 	isWarning    bool
-	// empty is set if the value contains only zero values.
+	// isEmpty is set if the value contains only zero values.
 	isEmpty     bool
 	accountNode *yaml.Node
 }
@@ -253,7 +253,7 @@ func lookupKey(known map[string]keySpec, name string) (string, keySpec, bool) {
 	return "", keySpec{}, false
 }
 
-// coerce checks a value's type and converts quoted numbers and booleans. It returns an error message, or "" if the
+// coerceValue checks a value's type and converts quoted numbers and booleans. It returns an error message, or "" if the
 // value is valid.
 func coerceValue(v *yaml.Node, s valueType) string {
 	mismatch := fmt.Sprintf("expected %s, got %s", s, describeValue(v))
@@ -304,7 +304,7 @@ func coerceValue(v *yaml.Node, s valueType) string {
 	return ""
 }
 
-// booleans are the YAML 1.1 booleans, which Halyard and Clouddriver accept (SnakeYAML).
+// yamlBooleans are the YAML 1.1 booleans, which Halyard and Clouddriver accept (SnakeYAML).
 var yamlBooleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
 func coerceList(v *yaml.Node, s valueType, mismatch string) string {

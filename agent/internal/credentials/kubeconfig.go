@@ -40,9 +40,9 @@ type Policy struct {
 	ExecPlugins []string
 	// Cloud fetches tokens for managed clusters.
 	Cloud *cloud.Cloud
-	// insecure disables verification of the API server's certificate, regardless of the kubeconfig.
+	// skipTLSVerify disables verification of the API server's certificate, regardless of the kubeconfig.
 	skipTLSVerify bool
-	// dynamic is set for the kubeconfig of a dynamic account, which never runs exec plugins.
+	// isDynamicAccount is set for the kubeconfig of a dynamic account, which never runs exec plugins.
 	isDynamicAccount bool
 }
 
@@ -208,7 +208,7 @@ func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 	return nil
 }
 
-// clientConfig converts a context to client-go's format. It omits the auth-provider, whose tokens are fetched
+// toClientConfig converts a context to client-go's format. It omits the auth-provider, whose tokens are fetched
 // separately.
 func toClientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
 	c, u := &kubeContext.Cluster, &kubeContext.User

@@ -23,7 +23,7 @@ import (
 type oidcTokenSource struct {
 	provider  rest.AuthProvider
 	persister *memoryPersister
-	// refreshSlot allows one refresh at a time.
+	// refreshSemaphore allows one refresh at a time.
 	refreshSemaphore chan struct{}
 }
 

@@ -23,7 +23,7 @@ const (
 	MethodAppRole    AuthMethod = "APPROLE"
 )
 
-// Methods returns the supported auth methods.
+// AuthMethods returns the supported auth methods.
 func AuthMethods() []AuthMethod {
 	return []AuthMethod{MethodKubernetes, MethodToken, MethodUserpass, MethodAppRole}
 }
@@ -31,7 +31,7 @@ func AuthMethods() []AuthMethod {
 // serviceAccountTokenFile is the token that Kubernetes mounts into each pod and rotates.
 const serviceAccountTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
-// Login configures how the agent logs in to Vault. Files are read at each login, so they can be rotated.
+// LoginConfig configures how the agent logs in to Vault. Files are read at each login, so they can be rotated.
 type LoginConfig struct {
 	Method AuthMethod
 	// Mount is the mount path of the auth method. If it is empty, the method's default path is used.

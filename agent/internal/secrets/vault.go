@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// Vault configures the connection to Vault and the agent's login.
+// VaultConfig configures the connection to Vault and the agent's login.
 type VaultConfig struct {
 	URL string
 	// Namespace is the namespace in Vault Enterprise or HCP Vault. It is empty otherwise.
@@ -44,7 +44,7 @@ type VaultTLS struct {
 type vaultClient struct {
 	config VaultConfig
 	login  LoginConfig
-	// loginSlot is a semaphore of size one that is held while a token is fetched or renewed.
+	// loginSemaphore is a semaphore of size one that is held while a token is fetched or renewed.
 	loginSemaphore chan struct{}
 	// tokenChanged notifies runRenewLoop of a new token.
 	tokenChanged chan struct{}

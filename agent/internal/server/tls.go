@@ -15,7 +15,7 @@ type TLS struct {
 	ClientAuth tls.ClientAuthType
 }
 
-// config loads the files and returns the TLS configuration. It returns nil if t is nil.
+// loadConfig loads the files and returns the TLS configuration. It returns nil if t is nil.
 func (t *TLS) loadConfig() (*tls.Config, error) {
 	if t == nil {
 		return nil, nil

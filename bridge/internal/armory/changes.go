@@ -228,7 +228,7 @@ func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []strin
 	writeStatusOrErrors(w, results, status)
 }
 
-// postAccounts handles POST /armory/accounts/dynamic, which creates inactive accounts.
+// createAccounts handles POST /armory/accounts/dynamic, which creates inactive accounts.
 func (a *API) createAccounts(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := dynamicapi.ReadDefinitions(r)
 	if err != nil {

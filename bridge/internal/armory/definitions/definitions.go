@@ -112,7 +112,7 @@ func decodeString(value json.RawMessage) (s string, ok bool) {
 	return s, len(value) > 0 && json.Unmarshal(value, &s) == nil
 }
 
-// hasWhitespace reports whether a role name in permissions contains whitespace.
+// hasRoleWithWhitespace reports whether a role name in permissions contains whitespace.
 func hasRoleWithWhitespace(permissions json.RawMessage) bool {
 	var found bool
 	var visit func(any)

@@ -133,7 +133,7 @@ func (m *converter) convertRemaining() {
 	}
 }
 
-// sanitize reduces untrusted text to one printable line for use in a comment.
+// sanitizeForComment reduces untrusted text to one printable line for use in a comment.
 func sanitizeForComment(text string) string {
 	printable := strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || unicode.IsPrint(r) {

@@ -67,7 +67,7 @@ const (
 	maxNodes = 100_000
 )
 
-// walk calls leaf for each leaf value. Lists count as leaves, and keys may contain dots.
+// walkLeaves calls leaf for each leaf value. Lists count as leaves, and keys may contain dots.
 func walkLeaves(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(path string, line int,
 	value *yaml.Node)) {
 	if depth > maxDepth {

@@ -23,7 +23,7 @@ import (
 const (
 	// dialTimeout makes an unreachable cluster fail quickly.
 	dialTimeout = 5 * time.Second
-	// idleTimeout closes a connection before a load balancer or a sleeping laptop is likely to drop it silently.
+	// idleConnTimeout closes a connection before a load balancer or a sleeping laptop is likely to drop it silently.
 	idleConnTimeout = 30 * time.Second
 	// maxConnections limits the concurrent port-forward sessions to one pod. It equals the number of connections that a
 	// browser opens to one host.
@@ -59,14 +59,14 @@ func (l Location) String() string {
 type Client struct {
 	options    Options
 	restClient *rest.RESTClient
-	// server is the API server's URL without credentials.
+	// apiServerURL is the API server's URL without credentials.
 	apiServerURL string
 
 	// connectLock is held while the client connects, and guards cluster. It is a channel so that waiting for it can be
 	// canceled. The first search that finds a bridge sets cluster.Namespace, which never changes afterward.
 	connectLock chan struct{}
 	cluster     Cluster
-	// current is the most recent endpoint, which may have failed.
+	// currentEndpoint is the most recent endpoint, which may have failed.
 	currentEndpoint atomic.Pointer[endpoint]
 }
 

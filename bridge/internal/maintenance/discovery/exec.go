@@ -82,7 +82,7 @@ func (c *Client) readToken(ctx context.Context, pod bridgePod, file string) (str
 	return token, nil
 }
 
-// unreadableError reports that the command ran in the container, but did not print the file.
+// unreadableFileError reports that the command ran in the container, but did not print the file.
 type unreadableFileError struct{ message string }
 
 func (e *unreadableFileError) Error() string { return e.message }

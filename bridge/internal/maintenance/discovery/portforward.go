@@ -95,7 +95,7 @@ type forwardedConn struct {
 	session    httpstream.Connection
 	dataStream httpstream.Stream
 	closeOnce  sync.Once
-	// explained is closed when the error stream has ended and streamError is final.
+	// errorStreamDone is closed when the error stream has ended and streamError is final.
 	errorStreamDone chan struct{}
 	streamError     error
 }

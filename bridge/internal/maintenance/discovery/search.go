@@ -24,7 +24,7 @@ const (
 	loginTimeout = 3 * time.Minute
 )
 
-// search returns the running bridges of one installation, best first.
+// findBridgePods returns the running bridges of one installation, best first.
 func (c *Client) findBridgePods(ctx context.Context) ([]bridgePod, error) {
 	namespaces := []string{c.cluster.Namespace}
 	if !c.cluster.NamespaceSelected {

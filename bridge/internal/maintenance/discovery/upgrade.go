@@ -79,7 +79,7 @@ type roundTripperFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripperFunc) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
-// subresource starts a request for a subresource of a pod.
+// subresourceRequest starts a request for a subresource of a pod.
 func (c *Client) subresourceRequest(pod bridgePod, name string) *rest.Request {
 	return c.restClient.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource(name)
 }

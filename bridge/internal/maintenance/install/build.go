@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 )
 
-// build returns the output of "kubectl kustomize" for a directory.
+// kustomizeBuild returns the output of "kubectl kustomize" for a directory.
 func kustomizeBuild(directory string) ([]byte, error) {
 	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(
 		commonLabelsRewriter{filesys.MakeFsOnDisk()}, directory)

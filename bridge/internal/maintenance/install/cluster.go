@@ -24,7 +24,7 @@ const requestTimeout = 20 * time.Second
 
 const offlineHint = "or pass --offline to use flags and defaults instead"
 
-// cluster reads from the API server. It sends only GET requests.
+// clusterReader reads from the API server. It sends only GET requests.
 type clusterReader struct {
 	client      *rest.RESTClient
 	contextName string
@@ -94,7 +94,7 @@ func (c *clusterReader) isOpenShift(ctx context.Context) (bool, error) {
 	return c.read(ctx, c.client.Get().AbsPath("/apis/security.openshift.io/v1"), "discover API groups", &struct{}{})
 }
 
-// data returns the keys and values of a Secret or ConfigMap, or nil if it does not exist.
+// getData returns the keys and values of a Secret or ConfigMap, or nil if it does not exist.
 func (c *clusterReader) getData(ctx context.Context, namespace string, ref objectRef) (map[string][]byte, error) {
 	if ref.kind == secretKind {
 		var secret corev1.Secret

@@ -27,11 +27,11 @@ type databaseSettings struct {
 	dsn, tableNamespace string
 	// password and ca are nil if the connection has none.
 	password, ca *secretKeyRef
-	// generated is the content of databaseSecret.
+	// generatedSecretData is the content of databaseSecret.
 	generatedSecretData map[string][]byte
 }
 
-// store adds a value to databaseSecret and returns a reference to it.
+// addToGeneratedSecret adds a value to databaseSecret and returns a reference to it.
 func (d *databaseSettings) addToGeneratedSecret(key string, value []byte) *secretKeyRef {
 	d.generatedSecretData[key] = value
 	return &secretKeyRef{databaseSecret, key}
@@ -94,7 +94,7 @@ func (p *plan) checkCache() error {
 	return nil
 }
 
-// defaultPool returns the prefix of the settings of the connection pool that Clouddriver's cache uses.
+// defaultPoolPrefix returns the prefix of the settings of the connection pool that Clouddriver's cache uses.
 func (c *springConfig) defaultPoolPrefix() string {
 	const pools = "sql.connectionPools."
 	for _, key := range c.keysWithPrefix(pools) {

@@ -57,7 +57,7 @@ var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For stan
 	` To create this Secret, see docs/install\.md\.| Add the name of your load balancer\.|` +
 	` Created by operator/bridge-config\.yml\.`)
 
-// load parses an embedded file, with the registry and the version filled in.
+// loadEmbeddedFile parses an embedded file, with the registry and the version filled in.
 func (p *plan) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
 	content, err := fs.ReadFile(from, name)
 	if err != nil {
@@ -74,7 +74,7 @@ func (p *plan) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
 	return &outputFile{documents: documents}, nil
 }
 
-// add copies an embedded file or directory to a path in the output.
+// addEmbeddedFiles copies an embedded file or directory to a path in the output.
 func (p *plan) addEmbeddedFiles(files fileSet, target string, from fs.FS, source string) error {
 	return fs.WalkDir(from, source, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
@@ -85,7 +85,7 @@ func (p *plan) addEmbeddedFiles(files fileSet, target string, from fs.FS, source
 	})
 }
 
-// editEmbedded edits the YAML document that a string holds, such as a patch in a kustomization or a ConfigMap.
+// editYAMLString edits the YAML document that a string holds, such as a patch in a kustomization or a ConfigMap.
 func editYAMLString(n *yaml.Node, edit func(*yaml.Node)) error {
 	documents, err := parseYAML([]byte(n.Value))
 	if err != nil || len(documents) != 1 {

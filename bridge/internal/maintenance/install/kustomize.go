@@ -59,7 +59,7 @@ func (p *plan) renderKustomize(files fileSet) error {
 	return nil
 }
 
-// checkImport verifies that Spring loads the subdirectory in which the component mounts its profiles.
+// checkSpringConfigImport verifies that Spring loads the subdirectory in which the component mounts its profiles.
 func (p *plan) checkSpringConfigImport() error {
 	const location = configDirectory + "/*/"
 	if p.clouddriverConfig == nil {

@@ -164,7 +164,7 @@ func isHost(name string) bool {
 	return net.ParseIP(name) != nil || len(validation.IsDNS1123Subdomain(name)) == 0
 }
 
-// secretKey refers to one key of a Secret in Spinnaker's namespace.
+// secretKeyRef refers to one key of a Secret in Spinnaker's namespace.
 type secretKeyRef struct{ secret, key string }
 
 func (s secretKeyRef) String() string { return "key " + s.key + " of Secret " + s.secret }

@@ -318,7 +318,7 @@ func parseID(text string) *int64 {
 	return &id
 }
 
-// resolveSettings resolves Fiat's URL, the plugin directory, the pull secret and the bridge configuration.
+// resolveRemainingSettings resolves Fiat's URL, the plugin directory, the pull secret and the bridge configuration.
 func (p *plan) resolveRemainingSettings() error {
 	fiat := springProperty{text: p.FiatURL, origin: "--fiat-url"}
 	if fiat.text == "" {

@@ -22,7 +22,8 @@ const (
 	configDirectory = "/opt/spinnaker/config"
 )
 
-// splitServices returns the services of a split Clouddriver. The first one runs operations, so agents connect to it.
+// splitClouddriverServices returns the services of a split Clouddriver. The first one runs operations, so agents
+// connect to it.
 func splitClouddriverServices() []string {
 	return []string{"clouddriver-rw", "clouddriver-caching", "clouddriver-ro", "clouddriver-ro-deck"}
 }

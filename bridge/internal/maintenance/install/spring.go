@@ -21,7 +21,7 @@ const (
 	maxYAMLValues       = 1_000_000
 )
 
-// property is a value in Clouddriver's configuration.
+// springProperty is a value in Clouddriver's configuration.
 type springProperty struct {
 	text string
 	// origin names the file or variable that holds the value.
@@ -129,7 +129,7 @@ func loadProfile(into map[string]springProperty, file profileFile, profiles []st
 	return nil
 }
 
-// activation returns the profile expression that a YAML document depends on, if any.
+// activationExpression returns the profile expression that a YAML document depends on, if any.
 func activationExpression(values map[string]springProperty) string {
 	return cmp.Or(values[normalizeKey("spring.config.activate.on-profile")].text,
 		values[normalizeKey("spring.profiles")].text)
@@ -211,7 +211,7 @@ func (c *springConfig) keysWithPrefix(prefix string) []string {
 	return slices.DeleteFunc(all, func(key string) bool { return !strings.HasPrefix(key, normalizeKey(prefix)) })
 }
 
-// secretReference matches the syntax with which the operators refer to a key of a Kubernetes Secret.
+// secretReferencePattern matches the syntax with which the operators refer to a key of a Kubernetes Secret.
 var secretReferencePattern = regexp.MustCompile(`^encrypted:k8s!(?:n:([^!]+)!k:([^!]+)|k:([^!]+)!n:([^!]+))$`)
 
 // expand resolves the ${NAME} and ${NAME:DEFAULT} placeholders in the value of a setting.

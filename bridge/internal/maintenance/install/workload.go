@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// readWorkload returns the configuration that a Clouddriver Deployment gets from its volumes and variables.
+// readDeploymentConfig returns the configuration that a Clouddriver Deployment gets from its volumes and variables.
 func readDeploymentConfig(d *appsv1.Deployment, read dataReader) (*springConfig, error) {
 	files, err := mountedProfiles(d, read)
 	if err != nil {
@@ -103,7 +103,8 @@ func mountedProfiles(d *appsv1.Deployment, read dataReader) (map[string]profileF
 	return files, nil
 }
 
-// variableReference matches the $(NAME) syntax, which the kubelet replaces with the value of an earlier variable.
+// variableReferencePattern matches the $(NAME) syntax, which the kubelet replaces with the value of an earlier
+// variable.
 var variableReferencePattern = regexp.MustCompile(`\$\(([\w.-]+)\)`)
 
 // readContainerEnv returns the environment variables of a container, including those from Secrets and ConfigMaps.
@@ -164,7 +165,7 @@ func readContainerEnv(c *corev1.Container, read dataReader) (map[string]springPr
 	return env, nil
 }
 
-// variable returns the literal value of a container's variable.
+// literalEnvValue returns the literal value of a container's variable.
 func literalEnvValue(c *corev1.Container, name string) string {
 	for _, e := range slices.Backward(c.Env) {
 		if e.Name == name {

@@ -93,7 +93,7 @@ func newDocument() *yaml.Node {
 	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{mappingNode()}}
 }
 
-// root returns the top node of a document, and any other node unchanged.
+// rootNode returns the top node of a document, and any other node unchanged.
 func rootNode(n *yaml.Node) *yaml.Node {
 	if n != nil && n.Kind == yaml.DocumentNode {
 		return n.Content[0]
@@ -126,7 +126,7 @@ func listNode(values ...string) *yaml.Node {
 	return n
 }
 
-// mapping returns a mapping of alternating keys and string values.
+// mappingNode returns a mapping of alternating keys and string values.
 func mappingNode(pairs ...string) *yaml.Node {
 	n := listNode(pairs...)
 	n.Kind, n.Style = yaml.MappingNode, 0
@@ -138,7 +138,7 @@ func withFlowStyle(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// entries iterates over a mapping, including the entries that it merges with "<<". It follows aliases.
+// mappingEntries iterates over a mapping, including the entries that it merges with "<<". It follows aliases.
 func mappingEntries(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	return func(yield func(string, *yaml.Node) bool) {
 		if n == nil || n.Kind != yaml.MappingNode {
@@ -166,7 +166,7 @@ func child(n *yaml.Node, path ...string) *yaml.Node {
 	return nil
 }
 
-// text returns the scalar at a path of keys, or "".
+// scalarAt returns the scalar at a path of keys, or "".
 func scalarAt(n *yaml.Node, path ...string) string {
 	if n = child(n, path...); n == nil || yamltree.IsNull(n) {
 		return ""
@@ -225,7 +225,7 @@ func removeKeys(n *yaml.Node, keys ...string) {
 	}
 }
 
-// ensure returns the mapping at a path of keys, and creates it if necessary.
+// ensureMapping returns the mapping at a path of keys, and creates it if necessary.
 func ensureMapping(n *yaml.Node, path ...string) *yaml.Node {
 	for _, key := range path {
 		n = ensureKind(n, key, yaml.MappingNode)
@@ -280,7 +280,7 @@ func walk(n *yaml.Node, visit func(*yaml.Node)) {
 	}
 }
 
-// clone returns a deep copy in which aliases and merge keys are expanded, so that an edit affects only one place.
+// cloneNode returns a deep copy in which aliases and merge keys are expanded, so that an edit affects only one place.
 func cloneNode(n *yaml.Node) *yaml.Node {
 	copied := *yamltree.Resolve(n)
 	original := copied
@@ -298,7 +298,7 @@ func cloneNode(n *yaml.Node) *yaml.Node {
 	return &copied
 }
 
-// merge adds the settings of one mapping to another. Lists are merged by name, and other values are replaced.
+// mergeMappings adds the settings of one mapping to another. Lists are merged by name, and other values are replaced.
 func mergeMappings(into, from *yaml.Node) {
 	for i := 0; i < len(from.Content); i += 2 {
 		key, value := from.Content[i], from.Content[i+1]

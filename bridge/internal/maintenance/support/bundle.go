@@ -79,7 +79,7 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	return files
 }
 
-// secrets returns the contents of the configured secret files, and the password in the DSN.
+// knownSecrets returns the contents of the configured secret files, and the password in the DSN.
 func (c *Collector) knownSecrets() (list []string) {
 	for _, file := range []string{c.Config.KeyFile, c.Config.Database.PasswordFile, c.Config.Plugin.SecretFile,
 		c.Config.Admin.TokenFile, c.Config.Agents.TLS.KeyPasswordFile, c.Config.Agents.TLS.KeyFile,
