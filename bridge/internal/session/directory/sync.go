@@ -361,7 +361,7 @@ func newLoopMetric(r prometheus.Registerer) busy.Loop {
 	return l
 }
 
-// newFailures returns the counter of failed database reads and writes.
+// newFailureCounter returns the counter of failed database reads and writes.
 func newFailureCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
