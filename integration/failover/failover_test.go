@@ -36,7 +36,7 @@ var gracefulRestarts = []fault{
 	{"Clouddriver restarts", func(ctx context.Context, i *install) error {
 		return i.Restart(ctx, "clouddriver", 0, false)
 	}, []outcome{outcomeSucceeded}, nil, true},
-	{"bridges and agents are told to stop one after the other, and what they had accepted is answered",
+	{"a rolling restart of bridges and agents completes accepted operations",
 		func(ctx context.Context, i *install) error {
 			for _, part := range []struct {
 				name string
@@ -48,7 +48,7 @@ var gracefulRestarts = []fault{
 			}
 			return nil
 		}, []outcome{outcomeSucceeded}, []int{0}, true},
-	{"the bridge that callers ask is told to stop, and answers what it had accepted",
+	{"the calling bridge completes accepted operations on shutdown",
 		func(ctx context.Context, i *install) error {
 			return i.Restart(ctx, "bridge", 1, false)
 		}, []outcome{outcomeSucceeded, outcomeNotStarted}, []int{0, 1}, true},
@@ -56,26 +56,26 @@ var gracefulRestarts = []fault{
 
 // faults run after shortenTimeouts, because most of them must outlast the silence timeout.
 var faults = []fault{
-	{"a bridge is killed and comes back", func(ctx context.Context, i *install) error {
+	{"a bridge is killed and restarted", func(ctx context.Context, i *install) error {
 		bridge := max(i.bridgeOf(ctx, "demo"), 0)
 		return cmp.Or(i.Stop(ctx, "bridge", bridge, true), pause(ctx, 2*time.Second),
 			i.Start(ctx, "bridge", bridge))
 	}, anyOutcome, nil, false},
-	{"a bridge stands still with batches in its hand and wakes when its agents are elsewhere",
+	{"a paused bridge resumes with stale batches",
 		func(ctx context.Context, i *install) error {
 			bridge := max(i.bridgeOf(ctx, "demo-b"), 0)
 			// The pause is longer than the silence timeout of four seconds.
 			return cmp.Or(i.Pause("bridge", bridge), pause(ctx, 7*time.Second), i.Resume("bridge", bridge),
 				pause(ctx, 2*time.Second))
 		}, anyOutcome, nil, false},
-	{"an agent is killed, its replica takes over, and it comes back", func(ctx context.Context, i *install) error {
+	{"an agent is killed, fails over to its replica and restarts", func(ctx context.Context, i *install) error {
 		return cmp.Or(i.Stop(ctx, "agent", 0, true), pause(ctx, 9*time.Second), i.Start(ctx, "agent", 0))
 	}, anyOutcome, nil, false},
-	{"an agent stands still for longer than the silence and wakes as one that was replaced",
+	{"a paused agent resumes after it was replaced",
 		func(ctx context.Context, i *install) error {
 			return cmp.Or(i.Pause("agent", 1), pause(ctx, 7*time.Second), i.Resume("agent", 1))
 		}, anyOutcome, nil, false},
-	{"the network is half open, cut, slow and lossy", func(ctx context.Context, i *install) error {
+	{"the network is half-open, partitioned, slow and lossy", func(ctx context.Context, i *install) error {
 		for _, name := range []string{"half-open", "none", "cut", "none", "slow", "lossy", "none"} {
 			wait := 2 * time.Second
 			if name == "half-open" {
@@ -87,7 +87,7 @@ var faults = []fault{
 		}
 		return nil
 	}, anyOutcome, nil, false},
-	{"a bridge's clock is ten minutes ahead, then ten minutes behind, and nothing moves",
+	{"ten minutes of bridge clock skew moves no accounts",
 		func(ctx context.Context, i *install) error {
 			// Wait for recovery from the previous fault.
 			if err := i.awaitBalanced(ctx); err != nil {
@@ -110,23 +110,23 @@ var faults = []fault{
 			}
 			return nil
 		}, []outcome{outcomeSucceeded}, nil, true},
-	{"agents come to bridges whose clocks are ten minutes ahead and behind, and go on to others",
+	{"agents reconnect across bridges with ten minutes of clock skew",
 		func(ctx context.Context, i *install) error {
 			return cmp.Or(i.SetClock("bridge", 0, 10*time.Minute), i.SetClock("bridge", 1, -10*time.Minute),
 				i.Restart(ctx, "agent", 0, false), i.Restart(ctx, "agent", 1, false),
 				pause(ctx, 2*time.Second), i.ResetNetwork(ctx), pause(ctx, 2*time.Second), i.SetClock("bridge", 0, 0),
 				i.SetClock("bridge", 1, 0))
 		}, []outcome{outcomeSucceeded, outcomeNotStarted}, nil, true},
-	{"a NAT forgets connections without a word, a balancer ends idle ones",
+	{"a NAT and a load balancer drop idle connections",
 		func(ctx context.Context, i *install) error {
 			return cmp.Or(i.dropConnections(ctx, faultnet.Faults{NATTimeout: 30 * time.Millisecond}),
 				i.dropConnections(ctx, faultnet.Faults{IdleTimeout: 30 * time.Millisecond}))
 		}, anyOutcome, nil, false},
-	{"a proxy ends connections of a certain age", func(ctx context.Context, i *install) error {
+	{"a proxy enforces a maximum connection age", func(ctx context.Context, i *install) error {
 		return cmp.Or(i.SetNetwork(ctx, faultnet.Faults{MaxAge: 3 * time.Second}), pause(ctx, 7*time.Second),
 			i.SetNetwork(ctx, faultnet.Faults{}))
 	}, anyOutcome, nil, false},
-	{"the database is killed, stands still, and cannot be written", func(ctx context.Context, i *install) error {
+	{"the database is killed, paused and made read-only", func(ctx context.Context, i *install) error {
 		if err := cmp.Or(i.Restart(ctx, "mysql", 0, true), pause(ctx, time.Second), i.Pause("mysql", 0),
 			pause(ctx, 4*time.Second), i.Resume("mysql", 0)); err != nil {
 			return err
@@ -153,7 +153,7 @@ func TestFailover_LosesNothingAndReportsTrueOutcomes(t *testing.T) {
 	i.injectFaults(t, faults)
 	t.Run("replicas share the accounts again",
 		func(t *testing.T) { must.NoError(t, i.awaitBalanced(must.Context(t, waitTimeout))) })
-	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.testDatabaseRestore(t) })
+	t.Run("the database is restored to an earlier state", func(t *testing.T) { i.testDatabaseRestore(t) })
 }
 
 // markInvariants marks a test that checks that no operation runs twice and that no replaced agent or bridge writes.

@@ -30,7 +30,7 @@ func TestIdentity_EndToEnd(t *testing.T) {
 		{"a bridge reloads its external certificate when the files change", testExternalServerCertificate},
 		{"rules map service account tokens to accounts", testServiceAccountTokens},
 		{"both sides authenticate in the stream behind a TLS-terminating proxy", testTLSTerminatingProxy},
-		{"a proxy that ends idle and old streams costs reconnects and no operation", testProxyClosesStreams},
+		{"no operation fails when a proxy closes idle and old streams", testProxyClosesStreams},
 		{"an hour of clock skew is tolerated, and excessive skew is reported", testClockSkew},
 		{"the output of join connects an agent", testJoin},
 		{"key rotation re-encrypts everything", testKeyRotation},

@@ -27,27 +27,27 @@ func TestSession_WithDatabase(t *testing.T) {
 		run  func(*testing.T, *storetest.DB)
 	}{
 		{"rejects invalid tokens", testRejectsInvalidTokens},
-		{"a stream that names no session is refused, and a second one of a session", testRejectsInvalidStreams},
+		{"rejects streams without a session and duplicate streams", testRejectsInvalidStreams},
 		{"stores acknowledged batches and closes on a sequence gap", testStoresAcknowledgedBatches},
-		{"frames that are against the protocol close with that word", testClosesOnProtocolViolation},
-		{"a newer session of the same process replaces the older one and continues", testNewSessionReplacesOld},
+		{"closes on protocol violations", testClosesOnProtocolViolation},
+		{"a new session of the same process replaces and resumes the old one", testNewSessionReplacesOld},
 		{"restores the sync state when an agent resumes after a bridge restart", testResumeRestoresSyncState},
-		{"a standby takes over when the holder goes, whenever it goes", testStandbyTakesOver},
-		{"two bridges do not take an account from each other for ever", testTakeoverAcrossBridges},
-		{"replicas at two bridges share their accounts, and few move when one comes or goes", testReplicasShareAccounts},
-		{"a process that moves to another bridge keeps its accounts, whatever its old session does", testProcessMovesToAnotherBridge},
+		{"a standby takes over whenever the holder disconnects", testStandbyTakesOver},
+		{"two bridges do not keep displacing each other", testTakeoverAcrossBridges},
+		{"replicas on two bridges share accounts with minimal moves", testReplicasShareAccounts},
+		{"a process keeps its accounts when it moves to another bridge", testProcessMovesToAnotherBridge},
 		{"an account that is withdrawn is handed over and no longer routed", testWithdrawnAccountHandover},
 		{"a revoked token ends its sessions", testRevocationEndsSession},
 		{"a draining bridge redirects agents and rejects new sessions", testDrain},
 		{"counts drained and lost sessions separately", testCloseCodeMetrics},
-		{"sessions begin at a limited rate, and those beyond it are told to come later", testSessionRateLimit},
-		{"facts of an account do not overtake each other, and are stored later if the database is away", testStoresFactsInOrder},
-		{"an agent that does not read holds up nothing", testAgentThatDoesNotRead},
-		{"tables that were emptied or edited by hand are healed by the checks", testRepairsDamagedTables},
+		{"rate limits new sessions", testSessionRateLimit},
+		{"stores facts in order and retries after a database failure", testStoresFactsInOrder},
+		{"an agent that does not read blocks nothing", testAgentThatDoesNotRead},
+		{"periodic checks repair emptied or edited tables", testRepairsDamagedTables},
 		{"repairs evicted applications regardless of the check interval", testRepairsEvictedApplications},
-		{"a database restored from an hour ago is healed, and no writer of that hour comes through", testRepairsRestoredDatabase},
-		{"rows of polling go once the snapshot is complete, and again when a late poll brings them", testDeletesPolledRows},
-		{"a released account is polling's until it is resumed", testReleasedAccount},
+		{"repairs a restored database and fences stale writers", testRepairsRestoredDatabase},
+		{"deletes polled rows after the snapshot and after a late poll", testDeletesPolledRows},
+		{"leaves a released account to polling until it is resumed", testReleasedAccount},
 		{"a resumed account goes to the session that had it", testResumedAccount},
 		{"restores a removed account that its agent still serves", testRemovedAccountReturns},
 		{"a manual resync verifies bodies and waits for completion", testManualResync},
@@ -58,7 +58,7 @@ func TestSession_WithDatabase(t *testing.T) {
 		})
 	}
 	// This test pauses the shared server, so it must not be parallel. It ends before the parallel tests start.
-	t.Run("a session ends and routing goes on while the cache is full and the database stands still",
+	t.Run("routing and session cleanup continue while the database is stalled",
 		func(t *testing.T) { testStalledDatabase(t, server.NewDatabase(t), server.PID) })
 }
 

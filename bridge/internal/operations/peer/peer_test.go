@@ -32,7 +32,7 @@ func TestRelay_BetweenBridges(t *testing.T) {
 		{"follows an account that moves to another agent", testAccountMoves},
 		{"resumes mutations as the agent's accounts attach one by one", testAccountsAttachOneByOne},
 		{"draining session gets no new operations", testDrainingSession},
-		{"what was under way when an agent said goodbye is answered though more comes", testInFlightOperationSurvivesDrain},
+		{"in-flight operations complete while an agent drains under load", testInFlightOperationSurvivesDrain},
 		{"stale directory entry reports a disconnected agent", testStaleDirectoryEntry},
 		{"rejects frames for the relaying bridge's own operations", testRejectsForeignID},
 		{"uses agents of all bridges only in distributed mode", testDistributedMode},
@@ -42,7 +42,7 @@ func TestRelay_BetweenBridges(t *testing.T) {
 			test.run(t, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k, "there", time.Hour))
 		})
 	}
-	t.Run("an agent that moves while the database is away is found by asking its bridge", func(t *testing.T) {
+	t.Run("finds an agent that moves during a database outage", func(t *testing.T) {
 		d, k := server.NewDatabase(t), newKey(t)
 		testAgentMovesDuringDatabaseOutage(t, d, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k,
 			"there", time.Hour),
