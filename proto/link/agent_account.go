@@ -228,8 +228,8 @@ func (acc *agentAccount) checkLogicalTypesDeadline(a *Agent) {
 // incomplete type cannot be compared, so resending is the only way to restore rows that were deleted from the database.
 func (acc *agentAccount) resendIncompleteLogicalTypes(a *Agent) {
 	for _, g := range acc.groupList {
-		if g.stage != stageUnknown && g.stage != stageDue || a.now.Before(g.nextCheckAt) || !acc.dependsOnAllKinds(g) ||
-			acc.isGroupComplete(g) {
+		if g.stage != stageUnknown && g.stage != stageDigestPending || a.now.Before(g.nextCheckAt) ||
+			!acc.dependsOnAllKinds(g) || acc.isGroupComplete(g) {
 			continue
 		}
 		g.nextCheckAt = g.computeNextCheckTime(a)

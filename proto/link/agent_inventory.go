@@ -68,8 +68,8 @@ func (acc *agentAccount) nextFrame(a *Agent) *linkv1.InventoryUp {
 // wrote. The first comparison needs no digest if the group is empty in both the records and the database.
 func (acc *agentAccount) fillDigest(a *Agent, frame *linkv1.InventoryUp) bool {
 	for _, g := range acc.groupList {
-		if g.stage != stageDue || g.unsentChanges > 0 || len(g.requestedItems) > 0 || acc.fetchingGroup == g ||
-			!acc.isGroupComplete(g) || a.cfg.CatchesUp && !acc.dependenciesCaughtUp(g) {
+		if g.stage != stageDigestPending || g.unsentChanges > 0 || len(g.requestedItems) > 0 ||
+			acc.fetchingGroup == g || !acc.isGroupComplete(g) || a.cfg.CatchesUp && !acc.dependenciesCaughtUp(g) {
 			continue
 		}
 		digest := g.digest(acc.records)

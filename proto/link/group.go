@@ -22,7 +22,7 @@ const (
 	// stageUnknown means that the row group is incomplete and has not been compared in this attach.
 	stageUnknown syncStage = iota
 	// stageDue means that the digest is sent as soon as the row group is complete and has no unsent changes.
-	stageDue
+	stageDigestPending
 	// stageDigestSent means that the agent is waiting for the bridge's response to the digest.
 	stageDigestSent
 	// stageOutOfSync means that the row group is queued to send its pages.
@@ -97,7 +97,7 @@ func (g *groupSyncState) becomeUnknown(now time.Time) {
 }
 
 // becomeDue schedules the digest, which is sent once the row group is complete and has no unsent changes.
-func (g *groupSyncState) becomeDue() { g.stage = stageDue }
+func (g *groupSyncState) becomeDue() { g.stage = stageDigestPending }
 
 // becomeDigestSent records that the digest was sent with sequence number seq. The bridge's response refers to that
 // number.

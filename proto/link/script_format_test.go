@@ -354,7 +354,7 @@ func setText(set *changeSet) string {
 func stateText(acc *agentAccount) string {
 	text := map[attachPhase]string{phaseWaiting: "waiting", phaseAttached: "attached",
 		phaseStandby: "standby"}[acc.phase]
-	names := map[syncStage]string{stageUnknown: "unknown", stageDue: "due", stageDigestSent: "asked",
+	names := map[syncStage]string{stageUnknown: "unknown", stageDigestPending: "due", stageDigestSent: "asked",
 		stageOutOfSync: "unequal", stagePaging: "paging",
 		stagePagesSent: "ended", stageInSync: "agreed", stageBackoff: "resting"}
 	for _, g := range acc.groupList {

@@ -17,7 +17,7 @@ const environmentSourceName = "environment " + environmentPrefix + "…"
 
 // accountVariable is the environment variable that defines an account for the pod's own cluster. Its value is the
 // account name. It lets an agent run without a configuration file.
-const accountVariable = environmentPrefix + "ACCOUNT"
+const accountEnvVar = environmentPrefix + "ACCOUNT"
 
 // inClusterAccountNode returns a configuration with one account for the cluster that the agent runs in.
 func inClusterAccountNode(name string) *yaml.Node {
@@ -38,7 +38,7 @@ func inClusterAccountNode(name string) *yaml.Node {
 func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*configTree, error) {
 	root := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
 	addKeysFromEnvironment(root, knownKeys(), environmentPrefix, getenv)
-	if name := strings.TrimSpace(getenv(accountVariable)); name != "" && !hasAccounts {
+	if name := strings.TrimSpace(getenv(accountEnvVar)); name != "" && !hasAccounts {
 		mergeNodes(root, inClusterAccountNode(name))
 	}
 	if len(root.Content) == 0 {

@@ -17,9 +17,9 @@ import (
 type queue struct {
 	// byteCapacity and changeCapacity are semaphores that bound the queue. A task acquires byteCapacity first, and
 	// releases both when it finishes.
-	byteCapacity, changeCapacity *semaphore.Weighted
-	maxBytes, maxChanges         int64
-	workerCount                  int
+	byteSemaphore, changeSemaphore *semaphore.Weighted
+	maxBytes, maxChanges           int64
+	workerCount                    int
 	// Each value sent on wakeCh wakes one worker.
 	wakeCh chan struct{}
 	// ctx is canceled when the queue stops.
@@ -60,8 +60,9 @@ type accountQueue struct {
 func newQueue(maxBytes, maxChanges, workers int) *queue {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &queue{
-		byteCapacity: semaphore.NewWeighted(int64(maxBytes)), changeCapacity: semaphore.NewWeighted(int64(maxChanges)),
-		maxBytes: int64(maxBytes), maxChanges: int64(maxChanges), workerCount: workers,
+		byteSemaphore:   semaphore.NewWeighted(int64(maxBytes)),
+		changeSemaphore: semaphore.NewWeighted(int64(maxChanges)),
+		maxBytes:        int64(maxBytes), maxChanges: int64(maxChanges), workerCount: workers,
 		wakeCh: make(chan struct{}, workers), ctx: ctx, cancel: cancel, accounts: map[string]*accountQueue{},
 	}
 }
@@ -79,10 +80,10 @@ func (q *queue) reserve(ctx context.Context, t *writeTask) error {
 	defer cancel(nil)
 	defer context.AfterFunc(q.ctx, func() { cancel(ErrStopped) })()
 	start := time.Now()
-	err := q.byteCapacity.Acquire(ctx, bytes)
+	err := q.byteSemaphore.Acquire(ctx, bytes)
 	if err == nil {
-		if err = q.changeCapacity.Acquire(ctx, changes); err != nil {
-			q.byteCapacity.Release(bytes)
+		if err = q.changeSemaphore.Acquire(ctx, changes); err != nil {
+			q.byteSemaphore.Release(bytes)
 		}
 	}
 	if waited := time.Since(start); waited > time.Millisecond {
@@ -99,8 +100,8 @@ func (q *queue) reserve(ctx context.Context, t *writeTask) error {
 // release returns the capacity that t reserved.
 func (q *queue) release(t *writeTask) {
 	bytes, changes := q.requiredCapacity(t)
-	q.byteCapacity.Release(bytes)
-	q.changeCapacity.Release(changes)
+	q.byteSemaphore.Release(bytes)
+	q.changeSemaphore.Release(changes)
 }
 
 // push adds a task; it blocks while the queue is full.

@@ -30,7 +30,7 @@ type GroupRunner interface {
 	PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 		output io.Writer) (*linkv1.Outcome, call.ReadScope, error)
 	// ReportTaskPolls records that Orca has polled tasks.
-	ReportTaskPolls(ctx context.Context, tasks []string) error
+	MarkTasksPolled(ctx context.Context, tasks []string) error
 }
 
 // Rollout runs an operation on a group of accounts, and streams its progress to the plugin.
@@ -99,7 +99,7 @@ func (s *Server) ReportTaskPolls(ctx context.Context, request *connect.Request[c
 				fmt.Errorf("tasks: an ID must have 1 to %d characters", maxTaskIDLength))
 		}
 	}
-	if err := s.opts.Groups.ReportTaskPolls(ctx, request.Msg.GetTasks()); err != nil {
+	if err := s.opts.Groups.MarkTasksPolled(ctx, request.Msg.GetTasks()); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
 	return connect.NewResponse(&clouddriverv1.ReportTaskPollsResponse{}), nil

@@ -41,7 +41,7 @@ func (g *fakeGroups) PlanningRead(_ context.Context, group string, planning *clo
 	return doneOutcome(), g.scope, g.err
 }
 
-func (g *fakeGroups) ReportTaskPolls(_ context.Context, tasks []string) error {
+func (g *fakeGroups) MarkTasksPolled(_ context.Context, tasks []string) error {
 	g.calls = append(g.calls, tasks...)
 	return g.err
 }

@@ -101,7 +101,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.detail.Outdated, e.detail.WasCurrent = true, wasCurrent
+	e.detail.Outdated, e.detail.ObjectWasUpToDate = true, wasCurrent
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 // rolled back stays outdated.
 func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) error {
 	e.mu.Lock()
-	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.WasCurrent
+	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.ObjectWasUpToDate
 	e.mu.Unlock()
 	for _, key := range deleted {
 		if err := e.g.DesiredState.DeleteGroupObject(ctx, e.spec.Name, key); err != nil {

@@ -138,7 +138,7 @@ func TestRollout_PausesWhileOrcaDoesNotPoll(t *testing.T) {
 	for want, images := range map[string]string{"": "1 1 1", "Orca has not polled": "1 - -"} {
 		runWithFixture(t, images, func(t *testing.T, w *fixture) {
 			s := deploy(applyWeb("1"))
-			poll := func() { must.NoError(t, w.groups().ReportTaskPolls(t.Context(), []string{"task-" + s.id})) }
+			poll := func() { must.NoError(t, w.groups().MarkTasksPolled(t.Context(), []string{"task-" + s.id})) }
 			poll()
 			w.setBehavior("shop-00", crashingImage)
 			ended := w.start(t, s)

@@ -41,8 +41,8 @@ type rolloutDetail struct {
 	Overlapped map[string]bool `json:"overlappedMembers,omitempty"`
 	// Outdated is true once this rollout has marked its objects as outdated in the desired state. WasCurrent is true if
 	// the rollout scales an object that was not outdated before that.
-	Outdated   bool `json:"outdated,omitempty"`
-	WasCurrent bool `json:"wasCurrent,omitempty"`
+	Outdated          bool `json:"outdated,omitempty"`
+	ObjectWasUpToDate bool `json:"wasCurrent,omitempty"`
 }
 
 // memberDetail holds a rollout's data about the objects in one member.

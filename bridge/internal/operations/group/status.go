@@ -97,7 +97,7 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 }
 
 // ReportTaskPolls implements plugin.Groups.
-func (g *Groups) ReportTaskPolls(ctx context.Context, tasks []string) error {
+func (g *Groups) MarkTasksPolled(ctx context.Context, tasks []string) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	return g.Journal.PutTaskPolls(ctx, tasks)
