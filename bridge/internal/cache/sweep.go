@@ -239,9 +239,9 @@ func (r *removalHistory) isAlreadyRemoved(account string, epoch uint64) bool {
 	return true
 }
 
-// checkReattached determines why a removal lost its fence. It returns nil if a session has attached the account. If
-// another removal took the fence, it returns an error so that the caller retries, because the other removal may not
-// finish.
+// checkReattached is called when the removal of an account is fenced off. It returns nil if a session reattached the
+// account, which cancels the removal. If another removal is running, it returns an error so that the caller retries,
+// because that removal may fail.
 func (w *Writer) checkReattached(ctx context.Context, account string) error {
 	fences, err := w.opts.Store.Fences(ctx)
 	if err != nil {

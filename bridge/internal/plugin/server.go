@@ -34,7 +34,8 @@ const (
 	// keepAliveInterval is how often an idle stream sends a message. The plugin considers the bridge dead after 30s of
 	// silence.
 	keepAliveInterval = 8 * time.Second
-	// debounceDelay is how long account changes are batched after a list was sent.
+	// debounceDelay is the minimum interval between the account lists that are sent to a plugin. Changes in between are
+	// batched.
 	debounceDelay = 250 * time.Millisecond
 	// drainTimeout is how long operations have to finish at shutdown.
 	drainTimeout = 20 * time.Second

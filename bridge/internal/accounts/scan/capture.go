@@ -24,8 +24,8 @@ type Capture struct {
 	Survey uint64
 }
 
-// Capture returns the accounts that the plugin must intercept and report. It returns false until the dynamic accounts
-// are loaded. The plugin then keeps using the previous Capture.
+// Capture returns the accounts that the plugin must intercept and report. Until the dynamic accounts are loaded, it
+// returns false, and the plugin keeps its previous selection.
 func (s *Scanner) Capture() (c Capture, ok bool) {
 	rows, complete := s.opts.Dynamic.List()
 	if !complete {

@@ -15,8 +15,8 @@ import (
 // MemberAnnotation is the annotation that names the member from which an object was read through a group.
 const MemberAnnotation = "fairlead.io/account"
 
-// leastHealthy returns the first failed object, or else the first progressing object, or else the first object. A
-// caller that waits for a group therefore waits for all members.
+// leastHealthy returns the first object in the worst state: failed, then progressing, then healthy. A group therefore
+// looks healthy only when all its members are.
 func leastHealthy(results []memberResult) ([]byte, error) {
 	severity := map[health.State]int{health.Healthy: 1, health.Progressing: 2, health.Failed: 3}
 	var worst plan.Object
