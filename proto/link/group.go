@@ -21,7 +21,7 @@ type syncStage int
 const (
 	// stageUnknown means that the row group is incomplete and has not been compared in this attach.
 	stageUnknown syncStage = iota
-	// stageDue means that the digest is sent as soon as the row group is complete and has no unsent changes.
+	// stageDigestPending means that the digest is sent as soon as the row group is complete and has no unsent changes.
 	stageDigestPending
 	// stageDigestSent means that the agent is waiting for the bridge's response to the digest.
 	stageDigestSent

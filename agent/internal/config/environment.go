@@ -15,7 +15,7 @@ const environmentPrefix = "FAIRLEAD_"
 // environmentSourceName replaces the file name in messages about environment variables.
 const environmentSourceName = "environment " + environmentPrefix + "…"
 
-// accountVariable is the environment variable that defines an account for the pod's own cluster. Its value is the
+// accountEnvVar is the environment variable that defines an account for the pod's own cluster. Its value is the
 // account name. It lets an agent run without a configuration file.
 const accountEnvVar = environmentPrefix + "ACCOUNT"
 

@@ -15,7 +15,7 @@ import (
 // queue holds tasks by account. A worker takes the tasks of many accounts in one batch. Only one worker handles an
 // account at a time, which preserves the order of its tasks.
 type queue struct {
-	// byteCapacity and changeCapacity are semaphores that bound the queue. A task acquires byteCapacity first, and
+	// byteSemaphore and changeSemaphore are semaphores that bound the queue. A task acquires byteSemaphore first, and
 	// releases both when it finishes.
 	byteSemaphore, changeSemaphore *semaphore.Weighted
 	maxBytes, maxChanges           int64

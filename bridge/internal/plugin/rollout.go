@@ -29,7 +29,7 @@ type GroupRunner interface {
 	// PlanningRead runs a read that Clouddriver makes while the plugin plans an operation.
 	PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 		output io.Writer) (*linkv1.Outcome, call.ReadScope, error)
-	// ReportTaskPolls records that Orca has polled tasks.
+	// MarkTasksPolled records that Orca has polled tasks.
 	MarkTasksPolled(ctx context.Context, tasks []string) error
 }
 

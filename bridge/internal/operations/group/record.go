@@ -39,7 +39,8 @@ type rolloutDetail struct {
 	Restricted bool `json:"restricted,omitempty"`
 	// Overlapped are the members that a conflicting rollout may have changed since the dry run.
 	Overlapped map[string]bool `json:"overlappedMembers,omitempty"`
-	// Outdated is true once this rollout has marked its objects as outdated in the desired state. WasCurrent is true if
+	// Outdated is true once this rollout has marked its objects as outdated in the desired state. ObjectWasUpToDate is
+	// true if
 	// the rollout scales an object that was not outdated before that.
 	Outdated          bool `json:"outdated,omitempty"`
 	ObjectWasUpToDate bool `json:"wasCurrent,omitempty"`

@@ -96,7 +96,7 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 	return ids, nil
 }
 
-// ReportTaskPolls implements plugin.Groups.
+// MarkTasksPolled implements plugin.Groups.
 func (g *Groups) MarkTasksPolled(ctx context.Context, tasks []string) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
