@@ -112,6 +112,7 @@ spinnaker: {extensibility: {plugins: {Fairlead.Bridge: {enabled: true}}}}
 `
 
 // profileFlags returns the --profile flags for a valid profile and a second profile with overrides.
+// --profile splits its value at commas, and t.TempDir contains the test name, so the name must have no comma.
 func profileFlags(t *testing.T, overrides string) string {
 	return "--profile " + writeTempFile(t, "clouddriver.yml", validProfile) + " --profile " + writeTempFile(t,
 		"clouddriver-local.yml", overrides)
@@ -222,7 +223,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 				"kubesvc: {dynamicAccounts: {scan: CLOUDDRIVER}}\naccount.storage.enabled: false")
 		}, "clouddriver-account-storage", "there are no accounts to scan",
 			"account.storage.kubernetes.enabled to true"},
-		{"no account storage, and the bridge looks for stored accounts", func(t *testing.T, d *storetest.DB) string {
+		{"no account storage although the bridge scans stored accounts", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN, `accounts: {dynamic: {scan: {stored: ["prod-*"]}}}`) + " " + profileFlags(t,
 				"account: {storage: {enabled: true, kubernetes: {enabled: false}}}")
 		}, "clouddriver-account-storage", "the bridge sets accounts.dynamic.scan.stored",
