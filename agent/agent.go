@@ -52,19 +52,19 @@ type Options struct {
 // New creates an agent. It reads local credentials and validates the configuration without using the network. If the
 // credentials of an account are unreadable, the agent reports the error and starts serving the account once they become
 // readable. Other accounts are not affected.
-func New(cfg *config.Config, opts Options) (*Agent, error) {
+func New(cfg *config.Config, o Options) (*Agent, error) {
 	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()
-	if !opts.SharesProcess {
+	if !o.SharesProcess {
 		shared.AddActiveLists = new(memory.ListTracker).Add
 	}
-	f := fleet.New(cfg, fleet.Options{Log: opts.Log, Version: self.GetVersion(), Shared: shared})
+	f := fleet.New(cfg, fleet.Options{Log: o.Log, Version: self.GetVersion(), Shared: shared})
 	served := f.Served()
 	secretCache, err := identity.NewSecretCache(cfg)
 	if err != nil {
 		return nil, err
 	}
-	sessionCfg, err := newSessionConfig(cfg, self, secretCache, opts.Log)
+	sessionCfg, err := newSessionConfig(cfg, self, secretCache, o.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +76,12 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 		return nil, err
 	}
 	if len(cfg.Accounts)+len(cfg.Refused) == 0 {
-		opts.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
+		o.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
 	}
 	r := fleet.NewReloader(cfg, f, fleet.ReloadOptions{
-		Source:    opts.Source,
-		Level:     opts.Level,
-		Log:       opts.Log,
+		Source:    o.Source,
+		Level:     o.Level,
+		Log:       o.Log,
 		Connected: func() bool { return s.State().Connected || len(s.Operations()) > 0 },
 	})
 	return &Agent{
@@ -89,8 +89,8 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 		fleet:         f,
 		reloader:      r,
 		metrics:       registry,
-		server:        newServer(cfg, secretCache, s, f, r, registry, opts.Log),
-		sharesProcess: opts.SharesProcess,
+		server:        newServer(cfg, secretCache, s, f, r, registry, o.Log),
+		sharesProcess: o.SharesProcess,
 	}, nil
 }
 

@@ -21,5 +21,5 @@ func New(prefix, loop string) Loop {
 	})}
 }
 
-// Since adds the time elapsed since start to the counter.
-func (l Loop) Since(start time.Time) { l.Add(max(time.Since(start), 0).Seconds()) }
+// Since adds the time elapsed since began to the counter.
+func (l Loop) Since(began time.Time) { l.Add(max(time.Since(began), 0).Seconds()) }

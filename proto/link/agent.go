@@ -275,17 +275,17 @@ func (a *Agent) HasOutboxSpace(account string) bool {
 // Put drops changes that a later comparison will find anyway. It drops all changes before the first attach and while
 // the account is on standby. It also drops the changes from a type's initial list, unless the database has no rows in
 // their row group. Objects that differ are later requested with Fetch.
-func (a *Agent) Put(account string, changes []*linkv1.Change) (hasSpace bool) {
+func (a *Agent) Put(account string, changes []*linkv1.Change) (room bool) {
 	return a.PutRead(account, changes, time.Time{})
 }
 
 // PutRead is like Put, but also records when the changes were read, so that Committed can report their latency.
-func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Time) (hasSpace bool) {
+func (a *Agent) PutRead(account string, changes []*linkv1.Change, read time.Time) (room bool) {
 	acc := a.accounts[account]
 	if acc == nil {
 		return true
 	}
-	acc.enqueueChanges(a, changes, readAt)
+	acc.enqueueChanges(a, changes, read)
 	return a.HasOutboxSpace(account)
 }
 

@@ -23,8 +23,8 @@ func (a *Agent) OutputRoom(id string) int {
 // Refuse calls RejectAssignment.
 //
 // Deprecated: Use [Agent.RejectAssignment].
-func (a *Agent) Refuse(now time.Time, rejection *linkv1.Assigned) {
-	a.RejectAssignment(now, rejection)
+func (a *Agent) Refuse(now time.Time, why *linkv1.Assigned) {
+	a.RejectAssignment(now, why)
 }
 
 // Heard calls RecordActivity.
@@ -51,6 +51,6 @@ func (b *Bridge) Settled(account string, g *linkv1.Group) *Rows {
 // Knows calls HasOperation.
 //
 // Deprecated: Use [Operations.HasOperation].
-func (o *Operations) Knows(wireID string) bool {
-	return o.HasOperation(wireID)
+func (o *Operations) Knows(wire string) bool {
+	return o.HasOperation(wire)
 }

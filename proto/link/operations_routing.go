@@ -103,13 +103,13 @@ func (o *Operations) Drain(now time.Time, session string) {
 
 // Returned records that a relay through another bridge did not forward an operation's Start frame. The operation
 // reverts to the state that it had before the frame was sent, and the relay gets no new operations.
-func (o *Operations) Returned(now time.Time, session, wireID string) {
+func (o *Operations) Returned(now time.Time, session, wire string) {
 	s := o.sessions[session]
 	if s == nil {
 		return
 	}
 	s.draining, s.relayStopped = true, true
-	if op := o.byWireID[wireID]; op != nil && op.session == s && op.startSent {
+	if op := o.byWireID[wire]; op != nil && op.session == s && op.startSent {
 		o.interrupt(now, op)
 		if op.wasFirstStart {
 			o.becomeUnstarted(op)

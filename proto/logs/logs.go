@@ -49,28 +49,28 @@ type Options struct {
 }
 
 // New returns a logger that writes to out.
-func New(out io.Writer, opts Options) *slog.Logger {
-	if opts.Level == nil {
-		opts.Level = &slog.LevelVar{}
+func New(out io.Writer, o Options) *slog.Logger {
+	if o.Level == nil {
+		o.Level = &slog.LevelVar{}
 	}
-	if opts.Now == nil {
-		opts.Now = time.Now
+	if o.Now == nil {
+		o.Now = time.Now
 	}
 	c := &sharedState{
-		level:           opts.Level,
-		initialLevel:    opts.Level.Level(),
+		level:           o.Level,
+		initialLevel:    o.Level.Level(),
 		tail:            &tailWriter{out: out},
-		neverSuppressed: opts.Always,
-		now:             opts.Now,
+		neverSuppressed: o.Always,
+		now:             o.Now,
 		counters:        map[messageKey]*windowCounter{},
 	}
-	options := &slog.HandlerOptions{Level: opts.Level}
-	if opts.Text {
+	options := &slog.HandlerOptions{Level: o.Level}
+	if o.Text {
 		c.rootHandler = slog.NewTextHandler(escapingWriter{c.tail}, options)
 	} else {
 		c.rootHandler = slog.NewJSONHandler(escapingWriter{c.tail}, options)
 	}
-	c.rootHandler = c.rootHandler.WithAttrs(opts.Fields)
+	c.rootHandler = c.rootHandler.WithAttrs(o.Fields)
 	return slog.New(&rateLimitHandler{shared: c, next: c.rootHandler})
 }
 
@@ -241,18 +241,18 @@ func (c *Control) Level() string {
 }
 
 // SetLevel changes the level until the process exits. It returns the previous level.
-func (c *Control) SetLevel(level string) (previous string, err error) {
+func (c *Control) SetLevel(level string) (before string, err error) {
 	if c == nil {
 		return "", fmt.Errorf("the log level of this process cannot be changed")
 	}
-	previous = c.Level()
+	before = c.Level()
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
 		if levelName(l) == level {
 			c.shared.level.Set(l)
-			return previous, nil
+			return before, nil
 		}
 	}
-	return previous, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
+	return before, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
 }
 
 // Toggle switches between debug and the initial level, and returns the new level.
