@@ -799,8 +799,10 @@ type Account struct {
 	Labels map[string]string `protobuf:"bytes,16,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// When the oldest open session that serves the account started. Unset if no agent is connected.
 	ConnectedSince *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=connected_since,json=connectedSince,proto3" json:"connected_since,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The resources that the agent should cache but cannot list or watch.
+	ListFailures  []*ListFailure `protobuf:"bytes,18,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -952,6 +954,77 @@ func (x *Account) GetConnectedSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Account) GetListFailures() []*ListFailure {
+	if x != nil {
+		return x.ListFailures
+	}
+	return nil
+}
+
+// ListFailure identifies resources whose cached rows may be out of date.
+type ListFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A kind such as "pod". Empty for every kind in the namespace.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Empty for every namespace.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The cause and the fix.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFailure) Reset() {
+	*x = ListFailure{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFailure) ProtoMessage() {}
+
+func (x *ListFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
+func (*ListFailure) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListFailure) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ListFailure) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type GetAccountRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -961,7 +1034,7 @@ type GetAccountRequest struct {
 
 func (x *GetAccountRequest) Reset() {
 	*x = GetAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1046,7 @@ func (x *GetAccountRequest) String() string {
 func (*GetAccountRequest) ProtoMessage() {}
 
 func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1059,7 @@ func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountRequest.ProtoReflect.Descriptor instead.
 func (*GetAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetAccountRequest) GetName() string {
@@ -1010,7 +1083,7 @@ type GetAccountResponse struct {
 
 func (x *GetAccountResponse) Reset() {
 	*x = GetAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1095,7 @@ func (x *GetAccountResponse) String() string {
 func (*GetAccountResponse) ProtoMessage() {}
 
 func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1108,7 @@ func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountResponse.ProtoReflect.Descriptor instead.
 func (*GetAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetAccountResponse) GetAccount() *Account {
@@ -1076,7 +1149,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1161,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1174,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Finding) GetCheck() string {
@@ -1147,7 +1220,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1232,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1245,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 type DiagnoseResponse struct {
@@ -1189,7 +1262,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1274,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1287,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DiagnoseResponse) GetFindings() []*Finding {
@@ -1253,7 +1326,7 @@ type GetSupportRequest struct {
 
 func (x *GetSupportRequest) Reset() {
 	*x = GetSupportRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1338,7 @@ func (x *GetSupportRequest) String() string {
 func (*GetSupportRequest) ProtoMessage() {}
 
 func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1351,7 @@ func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportRequest.ProtoReflect.Descriptor instead.
 func (*GetSupportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 type GetSupportResponse struct {
@@ -1290,7 +1363,7 @@ type GetSupportResponse struct {
 
 func (x *GetSupportResponse) Reset() {
 	*x = GetSupportResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1375,7 @@ func (x *GetSupportResponse) String() string {
 func (*GetSupportResponse) ProtoMessage() {}
 
 func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1388,7 @@ func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportResponse.ProtoReflect.Descriptor instead.
 func (*GetSupportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetSupportResponse) GetFiles() []*SupportFile {
@@ -1335,7 +1408,7 @@ type SupportFile struct {
 
 func (x *SupportFile) Reset() {
 	*x = SupportFile{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1420,7 @@ func (x *SupportFile) String() string {
 func (*SupportFile) ProtoMessage() {}
 
 func (x *SupportFile) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1433,7 @@ func (x *SupportFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupportFile.ProtoReflect.Descriptor instead.
 func (*SupportFile) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SupportFile) GetName() string {
@@ -1387,7 +1460,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1472,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1485,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -1432,7 +1505,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1517,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1530,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -1483,7 +1556,7 @@ type PauseAccountRequest struct {
 
 func (x *PauseAccountRequest) Reset() {
 	*x = PauseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1568,7 @@ func (x *PauseAccountRequest) String() string {
 func (*PauseAccountRequest) ProtoMessage() {}
 
 func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1581,7 @@ func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountRequest.ProtoReflect.Descriptor instead.
 func (*PauseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PauseAccountRequest) GetName() string {
@@ -1526,7 +1599,7 @@ type PauseAccountResponse struct {
 
 func (x *PauseAccountResponse) Reset() {
 	*x = PauseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1611,7 @@ func (x *PauseAccountResponse) String() string {
 func (*PauseAccountResponse) ProtoMessage() {}
 
 func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1624,7 @@ func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountResponse.ProtoReflect.Descriptor instead.
 func (*PauseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 type RemoveAccountRequest struct {
@@ -1563,7 +1636,7 @@ type RemoveAccountRequest struct {
 
 func (x *RemoveAccountRequest) Reset() {
 	*x = RemoveAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1648,7 @@ func (x *RemoveAccountRequest) String() string {
 func (*RemoveAccountRequest) ProtoMessage() {}
 
 func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1661,7 @@ func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveAccountRequest) GetName() string {
@@ -1607,7 +1680,7 @@ type RemoveAccountResponse struct {
 
 func (x *RemoveAccountResponse) Reset() {
 	*x = RemoveAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1692,7 @@ func (x *RemoveAccountResponse) String() string {
 func (*RemoveAccountResponse) ProtoMessage() {}
 
 func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1705,7 @@ func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RemoveAccountResponse) GetRowsDeleted() uint64 {
@@ -1651,7 +1724,7 @@ type ReleaseAccountRequest struct {
 
 func (x *ReleaseAccountRequest) Reset() {
 	*x = ReleaseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1736,7 @@ func (x *ReleaseAccountRequest) String() string {
 func (*ReleaseAccountRequest) ProtoMessage() {}
 
 func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1749,7 @@ func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReleaseAccountRequest) GetName() string {
@@ -1695,7 +1768,7 @@ type ReleaseAccountResponse struct {
 
 func (x *ReleaseAccountResponse) Reset() {
 	*x = ReleaseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1780,7 @@ func (x *ReleaseAccountResponse) String() string {
 func (*ReleaseAccountResponse) ProtoMessage() {}
 
 func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1793,7 @@ func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReleaseAccountResponse) GetRowsDeleted() uint64 {
@@ -1739,7 +1812,7 @@ type ResumeAccountRequest struct {
 
 func (x *ResumeAccountRequest) Reset() {
 	*x = ResumeAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1824,7 @@ func (x *ResumeAccountRequest) String() string {
 func (*ResumeAccountRequest) ProtoMessage() {}
 
 func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1837,7 @@ func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResumeAccountRequest) GetName() string {
@@ -1782,7 +1855,7 @@ type ResumeAccountResponse struct {
 
 func (x *ResumeAccountResponse) Reset() {
 	*x = ResumeAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1867,7 @@ func (x *ResumeAccountResponse) String() string {
 func (*ResumeAccountResponse) ProtoMessage() {}
 
 func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1880,7 @@ func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 type ResyncAccountRequest struct {
@@ -1821,7 +1894,7 @@ type ResyncAccountRequest struct {
 
 func (x *ResyncAccountRequest) Reset() {
 	*x = ResyncAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1906,7 @@ func (x *ResyncAccountRequest) String() string {
 func (*ResyncAccountRequest) ProtoMessage() {}
 
 func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1919,7 @@ func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResyncAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResyncAccountRequest) GetName() string {
@@ -1866,14 +1939,18 @@ func (x *ResyncAccountRequest) GetKind() string {
 type ResyncAccountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The compared groups, sorted.
-	Groups        []*ResyncedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*ResyncedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// The agent listed the resources from the API server first. Older agents compare only their own records.
+	Listed bool `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
+	// The resources that the agent could not list. Their rows are unchanged.
+	ListFailures  []*ListFailure `protobuf:"bytes,3,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResyncAccountResponse) Reset() {
 	*x = ResyncAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1962,7 @@ func (x *ResyncAccountResponse) String() string {
 func (*ResyncAccountResponse) ProtoMessage() {}
 
 func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,12 +1975,26 @@ func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResyncAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ResyncAccountResponse) GetGroups() []*ResyncedGroup {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *ResyncAccountResponse) GetListed() bool {
+	if x != nil {
+		return x.Listed
+	}
+	return false
+}
+
+func (x *ResyncAccountResponse) GetListFailures() []*ListFailure {
+	if x != nil {
+		return x.ListFailures
 	}
 	return nil
 }
@@ -1924,7 +2015,7 @@ type ResyncedGroup struct {
 
 func (x *ResyncedGroup) Reset() {
 	*x = ResyncedGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2027,7 @@ func (x *ResyncedGroup) String() string {
 func (*ResyncedGroup) ProtoMessage() {}
 
 func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2040,7 @@ func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncedGroup.ProtoReflect.Descriptor instead.
 func (*ResyncedGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResyncedGroup) GetKind() string {
@@ -1999,7 +2090,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2102,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2115,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateTokenRequest) GetAccounts() []string {
@@ -2073,7 +2164,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2176,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2189,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateTokenResponse) GetId() string {
@@ -2130,7 +2221,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2233,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2246,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 type ListTokensResponse struct {
@@ -2167,7 +2258,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2270,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2283,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -2221,7 +2312,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2324,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2337,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Token) GetId() string {
@@ -2328,7 +2419,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2431,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2444,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -2371,7 +2462,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2474,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2487,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 type ExecuteRequest struct {
@@ -2411,7 +2502,7 @@ type ExecuteRequest struct {
 
 func (x *ExecuteRequest) Reset() {
 	*x = ExecuteRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2514,7 @@ func (x *ExecuteRequest) String() string {
 func (*ExecuteRequest) ProtoMessage() {}
 
 func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2527,7 @@ func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ExecuteRequest) GetAccount() string {
@@ -2481,7 +2572,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2584,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2597,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -2581,7 +2672,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2684,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2697,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListAuditRequest) GetLimit() uint32 {
@@ -2646,7 +2737,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2749,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2762,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -2703,7 +2794,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2806,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2819,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AuditEntry) GetId() uint64 {
@@ -2809,7 +2900,7 @@ type RotateKeyRequest struct {
 
 func (x *RotateKeyRequest) Reset() {
 	*x = RotateKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2821,7 +2912,7 @@ func (x *RotateKeyRequest) String() string {
 func (*RotateKeyRequest) ProtoMessage() {}
 
 func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2834,7 +2925,7 @@ func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 type RotateKeyResponse struct {
@@ -2848,7 +2939,7 @@ type RotateKeyResponse struct {
 
 func (x *RotateKeyResponse) Reset() {
 	*x = RotateKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +2951,7 @@ func (x *RotateKeyResponse) String() string {
 func (*RotateKeyResponse) ProtoMessage() {}
 
 func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +2964,7 @@ func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RotateKeyResponse) GetKeyId() string {
@@ -2901,7 +2992,7 @@ type ReplaceAuthorityRequest struct {
 
 func (x *ReplaceAuthorityRequest) Reset() {
 	*x = ReplaceAuthorityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +3004,7 @@ func (x *ReplaceAuthorityRequest) String() string {
 func (*ReplaceAuthorityRequest) ProtoMessage() {}
 
 func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +3017,7 @@ func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReplaceAuthorityRequest) GetStep() string {
@@ -2952,7 +3043,7 @@ type ReplaceAuthorityResponse struct {
 
 func (x *ReplaceAuthorityResponse) Reset() {
 	*x = ReplaceAuthorityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3055,7 @@ func (x *ReplaceAuthorityResponse) String() string {
 func (*ReplaceAuthorityResponse) ProtoMessage() {}
 
 func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3068,7 @@ func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReplaceAuthorityResponse) GetPin() string {
@@ -3038,7 +3129,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3141,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3154,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListOperationsRequest) GetAccount() string {
@@ -3159,7 +3250,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3171,7 +3262,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3184,7 +3275,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListOperationsResponse) GetOperations() []*Operation {
@@ -3243,7 +3334,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3346,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3359,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Operation) GetId() string {
@@ -3426,7 +3517,7 @@ type ListOperationsModesRequest struct {
 
 func (x *ListOperationsModesRequest) Reset() {
 	*x = ListOperationsModesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3529,7 @@ func (x *ListOperationsModesRequest) String() string {
 func (*ListOperationsModesRequest) ProtoMessage() {}
 
 func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3542,7 @@ func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 type ListOperationsModesResponse struct {
@@ -3465,7 +3556,7 @@ type ListOperationsModesResponse struct {
 
 func (x *ListOperationsModesResponse) Reset() {
 	*x = ListOperationsModesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3568,7 @@ func (x *ListOperationsModesResponse) String() string {
 func (*ListOperationsModesResponse) ProtoMessage() {}
 
 func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3581,7 @@ func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListOperationsModesResponse) GetDefaultMode() string {
@@ -3520,7 +3611,7 @@ type OperationsMode struct {
 
 func (x *OperationsMode) Reset() {
 	*x = OperationsMode{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3623,7 @@ func (x *OperationsMode) String() string {
 func (*OperationsMode) ProtoMessage() {}
 
 func (x *OperationsMode) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3636,7 @@ func (x *OperationsMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationsMode.ProtoReflect.Descriptor instead.
 func (*OperationsMode) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OperationsMode) GetPattern() string {
@@ -3581,7 +3672,7 @@ type SetOperationsModeRequest struct {
 
 func (x *SetOperationsModeRequest) Reset() {
 	*x = SetOperationsModeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3593,7 +3684,7 @@ func (x *SetOperationsModeRequest) String() string {
 func (*SetOperationsModeRequest) ProtoMessage() {}
 
 func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3606,7 +3697,7 @@ func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeRequest.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetOperationsModeRequest) GetPattern() string {
@@ -3631,7 +3722,7 @@ type SetOperationsModeResponse struct {
 
 func (x *SetOperationsModeResponse) Reset() {
 	*x = SetOperationsModeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3734,7 @@ func (x *SetOperationsModeResponse) String() string {
 func (*SetOperationsModeResponse) ProtoMessage() {}
 
 func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3747,7 @@ func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeResponse.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 type IssuePluginCertificateRequest struct {
@@ -3672,7 +3763,7 @@ type IssuePluginCertificateRequest struct {
 
 func (x *IssuePluginCertificateRequest) Reset() {
 	*x = IssuePluginCertificateRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3775,7 @@ func (x *IssuePluginCertificateRequest) String() string {
 func (*IssuePluginCertificateRequest) ProtoMessage() {}
 
 func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3788,7 @@ func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateRequest.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *IssuePluginCertificateRequest) GetCsr() []byte {
@@ -3734,7 +3825,7 @@ type IssuePluginCertificateResponse struct {
 
 func (x *IssuePluginCertificateResponse) Reset() {
 	*x = IssuePluginCertificateResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3746,7 +3837,7 @@ func (x *IssuePluginCertificateResponse) String() string {
 func (*IssuePluginCertificateResponse) ProtoMessage() {}
 
 func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3759,7 +3850,7 @@ func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateResponse.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *IssuePluginCertificateResponse) GetId() string {
@@ -3799,7 +3890,7 @@ type ListDynamicAccountsRequest struct {
 
 func (x *ListDynamicAccountsRequest) Reset() {
 	*x = ListDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3811,7 +3902,7 @@ func (x *ListDynamicAccountsRequest) String() string {
 func (*ListDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3824,7 +3915,7 @@ func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListDynamicAccountsRequest) GetNames() []string {
@@ -3880,7 +3971,7 @@ type ListDynamicAccountsResponse struct {
 
 func (x *ListDynamicAccountsResponse) Reset() {
 	*x = ListDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +3983,7 @@ func (x *ListDynamicAccountsResponse) String() string {
 func (*ListDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +3996,7 @@ func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListDynamicAccountsResponse) GetAccounts() []*DynamicAccount {
@@ -3946,7 +4037,7 @@ type FoundAccounts struct {
 
 func (x *FoundAccounts) Reset() {
 	*x = FoundAccounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4049,7 @@ func (x *FoundAccounts) String() string {
 func (*FoundAccounts) ProtoMessage() {}
 
 func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4062,7 @@ func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAccounts.ProtoReflect.Descriptor instead.
 func (*FoundAccounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FoundAccounts) GetSource() string {
@@ -4075,7 +4166,7 @@ type DynamicAccount struct {
 
 func (x *DynamicAccount) Reset() {
 	*x = DynamicAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4087,7 +4178,7 @@ func (x *DynamicAccount) String() string {
 func (*DynamicAccount) ProtoMessage() {}
 
 func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4100,7 +4191,7 @@ func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicAccount.ProtoReflect.Descriptor instead.
 func (*DynamicAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DynamicAccount) GetName() string {
@@ -4213,7 +4304,7 @@ type PutDynamicAccountsRequest struct {
 
 func (x *PutDynamicAccountsRequest) Reset() {
 	*x = PutDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4316,7 @@ func (x *PutDynamicAccountsRequest) String() string {
 func (*PutDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4329,7 @@ func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PutDynamicAccountsRequest) GetDefinitions() []string {
@@ -4286,7 +4377,7 @@ type PutDynamicAccountsResponse struct {
 
 func (x *PutDynamicAccountsResponse) Reset() {
 	*x = PutDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4298,7 +4389,7 @@ func (x *PutDynamicAccountsResponse) String() string {
 func (*PutDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4311,7 +4402,7 @@ func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PutDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -4336,7 +4427,7 @@ type DynamicResult struct {
 
 func (x *DynamicResult) Reset() {
 	*x = DynamicResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4439,7 @@ func (x *DynamicResult) String() string {
 func (*DynamicResult) ProtoMessage() {}
 
 func (x *DynamicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4452,7 @@ func (x *DynamicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicResult.ProtoReflect.Descriptor instead.
 func (*DynamicResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DynamicResult) GetName() string {
@@ -4411,7 +4502,7 @@ type ChangeDynamicAccountsRequest struct {
 
 func (x *ChangeDynamicAccountsRequest) Reset() {
 	*x = ChangeDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4423,7 +4514,7 @@ func (x *ChangeDynamicAccountsRequest) String() string {
 func (*ChangeDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4436,7 +4527,7 @@ func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ChangeDynamicAccountsRequest) GetNames() []string {
@@ -4490,7 +4581,7 @@ type ChangeDynamicAccountsResponse struct {
 
 func (x *ChangeDynamicAccountsResponse) Reset() {
 	*x = ChangeDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +4593,7 @@ func (x *ChangeDynamicAccountsResponse) String() string {
 func (*ChangeDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +4606,7 @@ func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ChangeDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -4535,7 +4626,7 @@ type DisconnectAgentRequest struct {
 
 func (x *DisconnectAgentRequest) Reset() {
 	*x = DisconnectAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4638,7 @@ func (x *DisconnectAgentRequest) String() string {
 func (*DisconnectAgentRequest) ProtoMessage() {}
 
 func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +4651,7 @@ func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DisconnectAgentRequest) GetAgent() string {
@@ -4579,7 +4670,7 @@ type DisconnectAgentResponse struct {
 
 func (x *DisconnectAgentResponse) Reset() {
 	*x = DisconnectAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4682,7 @@ func (x *DisconnectAgentResponse) String() string {
 func (*DisconnectAgentResponse) ProtoMessage() {}
 
 func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4604,7 +4695,7 @@ func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DisconnectAgentResponse) GetSessions() uint32 {
@@ -4645,7 +4736,7 @@ type MigrationScope struct {
 
 func (x *MigrationScope) Reset() {
 	*x = MigrationScope{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4657,7 +4748,7 @@ func (x *MigrationScope) String() string {
 func (*MigrationScope) ProtoMessage() {}
 
 func (x *MigrationScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4670,7 +4761,7 @@ func (x *MigrationScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationScope.ProtoReflect.Descriptor instead.
 func (*MigrationScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MigrationScope) GetAccounts() []string {
@@ -4752,7 +4843,7 @@ type MigrationEntry struct {
 
 func (x *MigrationEntry) Reset() {
 	*x = MigrationEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +4855,7 @@ func (x *MigrationEntry) String() string {
 func (*MigrationEntry) ProtoMessage() {}
 
 func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +4868,7 @@ func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEntry.ProtoReflect.Descriptor instead.
 func (*MigrationEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *MigrationEntry) GetFile() string {
@@ -4824,7 +4915,7 @@ type PlanMigrationRequest struct {
 
 func (x *PlanMigrationRequest) Reset() {
 	*x = PlanMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +4927,7 @@ func (x *PlanMigrationRequest) String() string {
 func (*PlanMigrationRequest) ProtoMessage() {}
 
 func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +4940,7 @@ func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationRequest.ProtoReflect.Descriptor instead.
 func (*PlanMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PlanMigrationRequest) GetScope() *MigrationScope {
@@ -4872,7 +4963,7 @@ type PlanMigrationResponse struct {
 
 func (x *PlanMigrationResponse) Reset() {
 	*x = PlanMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4884,7 +4975,7 @@ func (x *PlanMigrationResponse) String() string {
 func (*PlanMigrationResponse) ProtoMessage() {}
 
 func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +4988,7 @@ func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationResponse.ProtoReflect.Descriptor instead.
 func (*PlanMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PlanMigrationResponse) GetSteps() []*MigrationStep {
@@ -4937,7 +5028,7 @@ type MigrationStep struct {
 
 func (x *MigrationStep) Reset() {
 	*x = MigrationStep{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5040,7 @@ func (x *MigrationStep) String() string {
 func (*MigrationStep) ProtoMessage() {}
 
 func (x *MigrationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5053,7 @@ func (x *MigrationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStep.ProtoReflect.Descriptor instead.
 func (*MigrationStep) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *MigrationStep) GetAccount() string {
@@ -5048,7 +5139,7 @@ type MigrationSecret struct {
 
 func (x *MigrationSecret) Reset() {
 	*x = MigrationSecret{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5060,7 +5151,7 @@ func (x *MigrationSecret) String() string {
 func (*MigrationSecret) ProtoMessage() {}
 
 func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5073,7 +5164,7 @@ func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSecret.ProtoReflect.Descriptor instead.
 func (*MigrationSecret) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MigrationSecret) GetNamespace() string {
@@ -5106,7 +5197,7 @@ type ApplyMigrationRequest struct {
 
 func (x *ApplyMigrationRequest) Reset() {
 	*x = ApplyMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5118,7 +5209,7 @@ func (x *ApplyMigrationRequest) String() string {
 func (*ApplyMigrationRequest) ProtoMessage() {}
 
 func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +5222,7 @@ func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationRequest.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
@@ -5154,7 +5245,7 @@ type ApplyMigrationResponse struct {
 
 func (x *ApplyMigrationResponse) Reset() {
 	*x = ApplyMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5257,7 @@ func (x *ApplyMigrationResponse) String() string {
 func (*ApplyMigrationResponse) ProtoMessage() {}
 
 func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5270,7 @@ func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationResponse.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ApplyMigrationResponse) GetWave() uint64 {
@@ -5215,7 +5306,7 @@ type MigrationResult struct {
 
 func (x *MigrationResult) Reset() {
 	*x = MigrationResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5227,7 +5318,7 @@ func (x *MigrationResult) String() string {
 func (*MigrationResult) ProtoMessage() {}
 
 func (x *MigrationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5240,7 +5331,7 @@ func (x *MigrationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationResult.ProtoReflect.Descriptor instead.
 func (*MigrationResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MigrationResult) GetAccount() string {
@@ -5278,7 +5369,7 @@ type RollbackMigrationRequest struct {
 
 func (x *RollbackMigrationRequest) Reset() {
 	*x = RollbackMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5381,7 @@ func (x *RollbackMigrationRequest) String() string {
 func (*RollbackMigrationRequest) ProtoMessage() {}
 
 func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5394,7 @@ func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationRequest.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RollbackMigrationRequest) GetWave() uint64 {
@@ -5336,7 +5427,7 @@ type RollbackMigrationResponse struct {
 
 func (x *RollbackMigrationResponse) Reset() {
 	*x = RollbackMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5439,7 @@ func (x *RollbackMigrationResponse) String() string {
 func (*RollbackMigrationResponse) ProtoMessage() {}
 
 func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5452,7 @@ func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationResponse.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
@@ -5383,7 +5474,7 @@ type ListWavesRequest struct {
 
 func (x *ListWavesRequest) Reset() {
 	*x = ListWavesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5486,7 @@ func (x *ListWavesRequest) String() string {
 func (*ListWavesRequest) ProtoMessage() {}
 
 func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5499,7 @@ func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesRequest.ProtoReflect.Descriptor instead.
 func (*ListWavesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListWavesRequest) GetWaves() []uint64 {
@@ -5435,7 +5526,7 @@ type ListWavesResponse struct {
 
 func (x *ListWavesResponse) Reset() {
 	*x = ListWavesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5538,7 @@ func (x *ListWavesResponse) String() string {
 func (*ListWavesResponse) ProtoMessage() {}
 
 func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5551,7 @@ func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesResponse.ProtoReflect.Descriptor instead.
 func (*ListWavesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListWavesResponse) GetWaves() []*Wave {
@@ -5483,7 +5574,7 @@ type Wave struct {
 
 func (x *Wave) Reset() {
 	*x = Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5586,7 @@ func (x *Wave) String() string {
 func (*Wave) ProtoMessage() {}
 
 func (x *Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5599,7 @@ func (x *Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wave.ProtoReflect.Descriptor instead.
 func (*Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Wave) GetWave() uint64 {
@@ -5567,7 +5658,7 @@ type WaveAccount struct {
 
 func (x *WaveAccount) Reset() {
 	*x = WaveAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5670,7 @@ func (x *WaveAccount) String() string {
 func (*WaveAccount) ProtoMessage() {}
 
 func (x *WaveAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5683,7 @@ func (x *WaveAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAccount.ProtoReflect.Descriptor instead.
 func (*WaveAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WaveAccount) GetAccount() string {
@@ -5666,7 +5757,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5769,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5782,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 type GetActivityResponse struct {
@@ -5704,7 +5795,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5716,7 +5807,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5729,7 +5820,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GetActivityResponse) GetMinutes() []*Minute {
@@ -5756,7 +5847,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +5859,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +5872,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Minute) GetBegins() *timestamppb.Timestamp {
@@ -5841,7 +5932,7 @@ type ListApplicationsRequest struct {
 
 func (x *ListApplicationsRequest) Reset() {
 	*x = ListApplicationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +5944,7 @@ func (x *ListApplicationsRequest) String() string {
 func (*ListApplicationsRequest) ProtoMessage() {}
 
 func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +5957,7 @@ func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListApplicationsRequest) GetContains() string {
@@ -5908,7 +5999,7 @@ type ListApplicationsResponse struct {
 
 func (x *ListApplicationsResponse) Reset() {
 	*x = ListApplicationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5920,7 +6011,7 @@ func (x *ListApplicationsResponse) String() string {
 func (*ListApplicationsResponse) ProtoMessage() {}
 
 func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5933,7 +6024,7 @@ func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListApplicationsResponse) GetApplications() []*Application {
@@ -5961,7 +6052,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6064,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6077,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Application) GetName() string {
@@ -6014,7 +6105,7 @@ type GetApplicationRequest struct {
 
 func (x *GetApplicationRequest) Reset() {
 	*x = GetApplicationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6117,7 @@ func (x *GetApplicationRequest) String() string {
 func (*GetApplicationRequest) ProtoMessage() {}
 
 func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6130,7 @@ func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetApplicationRequest) GetName() string {
@@ -6068,7 +6159,7 @@ type GetApplicationResponse struct {
 
 func (x *GetApplicationResponse) Reset() {
 	*x = GetApplicationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6171,7 @@ func (x *GetApplicationResponse) String() string {
 func (*GetApplicationResponse) ProtoMessage() {}
 
 func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6184,7 @@ func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetApplicationResponse) GetObjects() []*CachedObject {
@@ -6140,7 +6231,7 @@ type CachedObject struct {
 
 func (x *CachedObject) Reset() {
 	*x = CachedObject{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6152,7 +6243,7 @@ func (x *CachedObject) String() string {
 func (*CachedObject) ProtoMessage() {}
 
 func (x *CachedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6165,7 +6256,7 @@ func (x *CachedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedObject.ProtoReflect.Descriptor instead.
 func (*CachedObject) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CachedObject) GetAccount() string {
@@ -6267,7 +6358,7 @@ type ListFreezesRequest struct {
 
 func (x *ListFreezesRequest) Reset() {
 	*x = ListFreezesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6370,7 @@ func (x *ListFreezesRequest) String() string {
 func (*ListFreezesRequest) ProtoMessage() {}
 
 func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6383,7 @@ func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesRequest.ProtoReflect.Descriptor instead.
 func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 type ListFreezesResponse struct {
@@ -6305,7 +6396,7 @@ type ListFreezesResponse struct {
 
 func (x *ListFreezesResponse) Reset() {
 	*x = ListFreezesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6408,7 @@ func (x *ListFreezesResponse) String() string {
 func (*ListFreezesResponse) ProtoMessage() {}
 
 func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6421,7 @@ func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesResponse.ProtoReflect.Descriptor instead.
 func (*ListFreezesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListFreezesResponse) GetFreezes() []*Freeze {
@@ -6359,7 +6450,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6371,7 +6462,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6384,7 +6475,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Freeze) GetPattern() string {
@@ -6443,7 +6534,7 @@ type FreezeAccountsRequest struct {
 
 func (x *FreezeAccountsRequest) Reset() {
 	*x = FreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6455,7 +6546,7 @@ func (x *FreezeAccountsRequest) String() string {
 func (*FreezeAccountsRequest) ProtoMessage() {}
 
 func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6468,7 +6559,7 @@ func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *FreezeAccountsRequest) GetPatterns() []string {
@@ -6500,7 +6591,7 @@ type FreezeAccountsResponse struct {
 
 func (x *FreezeAccountsResponse) Reset() {
 	*x = FreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6512,7 +6603,7 @@ func (x *FreezeAccountsResponse) String() string {
 func (*FreezeAccountsResponse) ProtoMessage() {}
 
 func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6525,7 +6616,7 @@ func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 type UnfreezeAccountsRequest struct {
@@ -6538,7 +6629,7 @@ type UnfreezeAccountsRequest struct {
 
 func (x *UnfreezeAccountsRequest) Reset() {
 	*x = UnfreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6550,7 +6641,7 @@ func (x *UnfreezeAccountsRequest) String() string {
 func (*UnfreezeAccountsRequest) ProtoMessage() {}
 
 func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6563,7 +6654,7 @@ func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UnfreezeAccountsRequest) GetPatterns() []string {
@@ -6581,7 +6672,7 @@ type UnfreezeAccountsResponse struct {
 
 func (x *UnfreezeAccountsResponse) Reset() {
 	*x = UnfreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6593,7 +6684,7 @@ func (x *UnfreezeAccountsResponse) String() string {
 func (*UnfreezeAccountsResponse) ProtoMessage() {}
 
 func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6606,7 +6697,7 @@ func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 type ListReceiptsRequest struct {
@@ -6627,7 +6718,7 @@ type ListReceiptsRequest struct {
 
 func (x *ListReceiptsRequest) Reset() {
 	*x = ListReceiptsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6639,7 +6730,7 @@ func (x *ListReceiptsRequest) String() string {
 func (*ListReceiptsRequest) ProtoMessage() {}
 
 func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6652,7 +6743,7 @@ func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListReceiptsRequest) GetSinceSeconds() uint64 {
@@ -6712,7 +6803,7 @@ type ListReceiptsResponse struct {
 
 func (x *ListReceiptsResponse) Reset() {
 	*x = ListReceiptsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6724,7 +6815,7 @@ func (x *ListReceiptsResponse) String() string {
 func (*ListReceiptsResponse) ProtoMessage() {}
 
 func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6737,7 +6828,7 @@ func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListReceiptsResponse) GetReceipts() []string {
@@ -6769,7 +6860,7 @@ type GetReceiptKeyRequest struct {
 
 func (x *GetReceiptKeyRequest) Reset() {
 	*x = GetReceiptKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6872,7 @@ func (x *GetReceiptKeyRequest) String() string {
 func (*GetReceiptKeyRequest) ProtoMessage() {}
 
 func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6885,7 @@ func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 type GetReceiptKeyResponse struct {
@@ -6807,7 +6898,7 @@ type GetReceiptKeyResponse struct {
 
 func (x *GetReceiptKeyResponse) Reset() {
 	*x = GetReceiptKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6819,7 +6910,7 @@ func (x *GetReceiptKeyResponse) String() string {
 func (*GetReceiptKeyResponse) ProtoMessage() {}
 
 func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6832,7 +6923,7 @@ func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GetReceiptKeyResponse) GetPublicKey() string {
@@ -6850,7 +6941,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6862,7 +6953,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6875,7 +6966,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 type ListGroupsResponse struct {
@@ -6889,7 +6980,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6901,7 +6992,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6914,7 +7005,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -6942,7 +7033,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7045,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7058,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -6985,7 +7076,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7088,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7101,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 type DeleteGroupRequest struct {
@@ -7022,7 +7113,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7125,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7138,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -7065,7 +7156,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7077,7 +7168,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7090,7 +7181,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 type SyncGroupRequest struct {
@@ -7106,7 +7197,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7118,7 +7209,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7131,7 +7222,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -7171,7 +7262,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7183,7 +7274,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7196,7 +7287,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -7240,7 +7331,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7252,7 +7343,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7265,7 +7356,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -7298,7 +7389,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7310,7 +7401,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7323,7 +7414,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -7369,7 +7460,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7381,7 +7472,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7394,7 +7485,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Rollout) GetId() string {
@@ -7492,7 +7583,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7504,7 +7595,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7517,7 +7608,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -7544,7 +7635,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7556,7 +7647,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7569,7 +7660,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -7587,7 +7678,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7599,7 +7690,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7612,7 +7703,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 type ReleaseGroupsResponse struct {
@@ -7623,7 +7714,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7635,7 +7726,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7648,7 +7739,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 type Group struct {
@@ -7671,7 +7762,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7683,7 +7774,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7696,7 +7787,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Group) GetName() string {
@@ -7759,7 +7850,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +7862,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +7875,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111, 0}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -7815,7 +7906,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7827,7 +7918,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7840,7 +7931,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111, 1}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -7873,7 +7964,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7885,7 +7976,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7898,7 +7989,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -7923,7 +8014,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7935,7 +8026,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7948,7 +8039,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -7996,7 +8087,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8008,7 +8099,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8021,7 +8112,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -8075,7 +8166,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8087,7 +8178,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8100,7 +8191,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -8182,7 +8273,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xcc\x05\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\x91\x06\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -8204,10 +8295,15 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06freeze\x18\x0e \x01(\v2\x19.fairlead.admin.v1.FreezeR\x06freeze\x12\x16\n" +
 	"\x06health\x18\x0f \x01(\tR\x06health\x12>\n" +
 	"\x06labels\x18\x10 \x03(\v2&.fairlead.admin.v1.Account.LabelsEntryR\x06labels\x12C\n" +
-	"\x0fconnected_since\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\x0econnectedSince\x1a9\n" +
+	"\x0fconnected_since\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\x0econnectedSince\x12C\n" +
+	"\rlist_failures\x18\x12 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"'\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\vListFailure\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"'\n" +
 	"\x11GetAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\xa4\x01\n" +
 	"\x12GetAccountResponse\x124\n" +
@@ -8253,9 +8349,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x15ResumeAccountResponse\">\n" +
 	"\x14ResyncAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04kind\x18\x02 \x01(\tR\x04kind\"Q\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\"\xae\x01\n" +
 	"\x15ResyncAccountResponse\x128\n" +
-	"\x06groups\x18\x01 \x03(\v2 .fairlead.admin.v1.ResyncedGroupR\x06groups\"y\n" +
+	"\x06groups\x18\x01 \x03(\v2 .fairlead.admin.v1.ResyncedGroupR\x06groups\x12\x16\n" +
+	"\x06listed\x18\x02 \x01(\bR\x06listed\x12C\n" +
+	"\rlist_failures\x18\x03 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\"y\n" +
 	"\rResyncedGroup\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1f\n" +
 	"\vlinked_kind\x18\x02 \x01(\tR\n" +
@@ -8784,7 +8882,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_fairlead_admin_v1_admin_proto_rawDescData
 }
 
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 133)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*GetStatusRequest)(nil),               // 0: fairlead.admin.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),              // 1: fairlead.admin.v1.GetStatusResponse
@@ -8796,312 +8894,315 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*ListAccountsRequest)(nil),            // 7: fairlead.admin.v1.ListAccountsRequest
 	(*ListAccountsResponse)(nil),           // 8: fairlead.admin.v1.ListAccountsResponse
 	(*Account)(nil),                        // 9: fairlead.admin.v1.Account
-	(*GetAccountRequest)(nil),              // 10: fairlead.admin.v1.GetAccountRequest
-	(*GetAccountResponse)(nil),             // 11: fairlead.admin.v1.GetAccountResponse
-	(*Finding)(nil),                        // 12: fairlead.admin.v1.Finding
-	(*DiagnoseRequest)(nil),                // 13: fairlead.admin.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),               // 14: fairlead.admin.v1.DiagnoseResponse
-	(*GetSupportRequest)(nil),              // 15: fairlead.admin.v1.GetSupportRequest
-	(*GetSupportResponse)(nil),             // 16: fairlead.admin.v1.GetSupportResponse
-	(*SupportFile)(nil),                    // 17: fairlead.admin.v1.SupportFile
-	(*SetLogLevelRequest)(nil),             // 18: fairlead.admin.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),            // 19: fairlead.admin.v1.SetLogLevelResponse
-	(*PauseAccountRequest)(nil),            // 20: fairlead.admin.v1.PauseAccountRequest
-	(*PauseAccountResponse)(nil),           // 21: fairlead.admin.v1.PauseAccountResponse
-	(*RemoveAccountRequest)(nil),           // 22: fairlead.admin.v1.RemoveAccountRequest
-	(*RemoveAccountResponse)(nil),          // 23: fairlead.admin.v1.RemoveAccountResponse
-	(*ReleaseAccountRequest)(nil),          // 24: fairlead.admin.v1.ReleaseAccountRequest
-	(*ReleaseAccountResponse)(nil),         // 25: fairlead.admin.v1.ReleaseAccountResponse
-	(*ResumeAccountRequest)(nil),           // 26: fairlead.admin.v1.ResumeAccountRequest
-	(*ResumeAccountResponse)(nil),          // 27: fairlead.admin.v1.ResumeAccountResponse
-	(*ResyncAccountRequest)(nil),           // 28: fairlead.admin.v1.ResyncAccountRequest
-	(*ResyncAccountResponse)(nil),          // 29: fairlead.admin.v1.ResyncAccountResponse
-	(*ResyncedGroup)(nil),                  // 30: fairlead.admin.v1.ResyncedGroup
-	(*CreateTokenRequest)(nil),             // 31: fairlead.admin.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),            // 32: fairlead.admin.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),              // 33: fairlead.admin.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),             // 34: fairlead.admin.v1.ListTokensResponse
-	(*Token)(nil),                          // 35: fairlead.admin.v1.Token
-	(*RevokeTokenRequest)(nil),             // 36: fairlead.admin.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),            // 37: fairlead.admin.v1.RevokeTokenResponse
-	(*ExecuteRequest)(nil),                 // 38: fairlead.admin.v1.ExecuteRequest
-	(*ExecuteResponse)(nil),                // 39: fairlead.admin.v1.ExecuteResponse
-	(*ListAuditRequest)(nil),               // 40: fairlead.admin.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),              // 41: fairlead.admin.v1.ListAuditResponse
-	(*AuditEntry)(nil),                     // 42: fairlead.admin.v1.AuditEntry
-	(*RotateKeyRequest)(nil),               // 43: fairlead.admin.v1.RotateKeyRequest
-	(*RotateKeyResponse)(nil),              // 44: fairlead.admin.v1.RotateKeyResponse
-	(*ReplaceAuthorityRequest)(nil),        // 45: fairlead.admin.v1.ReplaceAuthorityRequest
-	(*ReplaceAuthorityResponse)(nil),       // 46: fairlead.admin.v1.ReplaceAuthorityResponse
-	(*ListOperationsRequest)(nil),          // 47: fairlead.admin.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),         // 48: fairlead.admin.v1.ListOperationsResponse
-	(*Operation)(nil),                      // 49: fairlead.admin.v1.Operation
-	(*ListOperationsModesRequest)(nil),     // 50: fairlead.admin.v1.ListOperationsModesRequest
-	(*ListOperationsModesResponse)(nil),    // 51: fairlead.admin.v1.ListOperationsModesResponse
-	(*OperationsMode)(nil),                 // 52: fairlead.admin.v1.OperationsMode
-	(*SetOperationsModeRequest)(nil),       // 53: fairlead.admin.v1.SetOperationsModeRequest
-	(*SetOperationsModeResponse)(nil),      // 54: fairlead.admin.v1.SetOperationsModeResponse
-	(*IssuePluginCertificateRequest)(nil),  // 55: fairlead.admin.v1.IssuePluginCertificateRequest
-	(*IssuePluginCertificateResponse)(nil), // 56: fairlead.admin.v1.IssuePluginCertificateResponse
-	(*ListDynamicAccountsRequest)(nil),     // 57: fairlead.admin.v1.ListDynamicAccountsRequest
-	(*ListDynamicAccountsResponse)(nil),    // 58: fairlead.admin.v1.ListDynamicAccountsResponse
-	(*FoundAccounts)(nil),                  // 59: fairlead.admin.v1.FoundAccounts
-	(*DynamicAccount)(nil),                 // 60: fairlead.admin.v1.DynamicAccount
-	(*PutDynamicAccountsRequest)(nil),      // 61: fairlead.admin.v1.PutDynamicAccountsRequest
-	(*PutDynamicAccountsResponse)(nil),     // 62: fairlead.admin.v1.PutDynamicAccountsResponse
-	(*DynamicResult)(nil),                  // 63: fairlead.admin.v1.DynamicResult
-	(*ChangeDynamicAccountsRequest)(nil),   // 64: fairlead.admin.v1.ChangeDynamicAccountsRequest
-	(*ChangeDynamicAccountsResponse)(nil),  // 65: fairlead.admin.v1.ChangeDynamicAccountsResponse
-	(*DisconnectAgentRequest)(nil),         // 66: fairlead.admin.v1.DisconnectAgentRequest
-	(*DisconnectAgentResponse)(nil),        // 67: fairlead.admin.v1.DisconnectAgentResponse
-	(*MigrationScope)(nil),                 // 68: fairlead.admin.v1.MigrationScope
-	(*MigrationEntry)(nil),                 // 69: fairlead.admin.v1.MigrationEntry
-	(*PlanMigrationRequest)(nil),           // 70: fairlead.admin.v1.PlanMigrationRequest
-	(*PlanMigrationResponse)(nil),          // 71: fairlead.admin.v1.PlanMigrationResponse
-	(*MigrationStep)(nil),                  // 72: fairlead.admin.v1.MigrationStep
-	(*MigrationSecret)(nil),                // 73: fairlead.admin.v1.MigrationSecret
-	(*ApplyMigrationRequest)(nil),          // 74: fairlead.admin.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),         // 75: fairlead.admin.v1.ApplyMigrationResponse
-	(*MigrationResult)(nil),                // 76: fairlead.admin.v1.MigrationResult
-	(*RollbackMigrationRequest)(nil),       // 77: fairlead.admin.v1.RollbackMigrationRequest
-	(*RollbackMigrationResponse)(nil),      // 78: fairlead.admin.v1.RollbackMigrationResponse
-	(*ListWavesRequest)(nil),               // 79: fairlead.admin.v1.ListWavesRequest
-	(*ListWavesResponse)(nil),              // 80: fairlead.admin.v1.ListWavesResponse
-	(*Wave)(nil),                           // 81: fairlead.admin.v1.Wave
-	(*WaveAccount)(nil),                    // 82: fairlead.admin.v1.WaveAccount
-	(*GetActivityRequest)(nil),             // 83: fairlead.admin.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),            // 84: fairlead.admin.v1.GetActivityResponse
-	(*Minute)(nil),                         // 85: fairlead.admin.v1.Minute
-	(*ListApplicationsRequest)(nil),        // 86: fairlead.admin.v1.ListApplicationsRequest
-	(*ListApplicationsResponse)(nil),       // 87: fairlead.admin.v1.ListApplicationsResponse
-	(*Application)(nil),                    // 88: fairlead.admin.v1.Application
-	(*GetApplicationRequest)(nil),          // 89: fairlead.admin.v1.GetApplicationRequest
-	(*GetApplicationResponse)(nil),         // 90: fairlead.admin.v1.GetApplicationResponse
-	(*CachedObject)(nil),                   // 91: fairlead.admin.v1.CachedObject
-	(*ListFreezesRequest)(nil),             // 92: fairlead.admin.v1.ListFreezesRequest
-	(*ListFreezesResponse)(nil),            // 93: fairlead.admin.v1.ListFreezesResponse
-	(*Freeze)(nil),                         // 94: fairlead.admin.v1.Freeze
-	(*FreezeAccountsRequest)(nil),          // 95: fairlead.admin.v1.FreezeAccountsRequest
-	(*FreezeAccountsResponse)(nil),         // 96: fairlead.admin.v1.FreezeAccountsResponse
-	(*UnfreezeAccountsRequest)(nil),        // 97: fairlead.admin.v1.UnfreezeAccountsRequest
-	(*UnfreezeAccountsResponse)(nil),       // 98: fairlead.admin.v1.UnfreezeAccountsResponse
-	(*ListReceiptsRequest)(nil),            // 99: fairlead.admin.v1.ListReceiptsRequest
-	(*ListReceiptsResponse)(nil),           // 100: fairlead.admin.v1.ListReceiptsResponse
-	(*GetReceiptKeyRequest)(nil),           // 101: fairlead.admin.v1.GetReceiptKeyRequest
-	(*GetReceiptKeyResponse)(nil),          // 102: fairlead.admin.v1.GetReceiptKeyResponse
-	(*ListGroupsRequest)(nil),              // 103: fairlead.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 104: fairlead.admin.v1.ListGroupsResponse
-	(*SetGroupRequest)(nil),                // 105: fairlead.admin.v1.SetGroupRequest
-	(*SetGroupResponse)(nil),               // 106: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 107: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 108: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 109: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 110: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 111: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 112: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 113: fairlead.admin.v1.Rollout
-	(*AbortRolloutsRequest)(nil),           // 114: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 115: fairlead.admin.v1.AbortRolloutsResponse
-	(*ReleaseGroupsRequest)(nil),           // 116: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 117: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 118: fairlead.admin.v1.Group
-	nil,                                    // 119: fairlead.admin.v1.Account.LabelsEntry
-	nil,                                    // 120: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 121: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 122: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 123: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 124: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*SyncGroupResponse_Account)(nil),      // 125: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 126: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 127: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 128: fairlead.admin.v1.Rollout.Member
-	(*Group_Last)(nil),                     // 129: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 130: fairlead.admin.v1.Group.Wave
-	nil,                                    // 131: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 132: google.protobuf.Timestamp
+	(*ListFailure)(nil),                    // 10: fairlead.admin.v1.ListFailure
+	(*GetAccountRequest)(nil),              // 11: fairlead.admin.v1.GetAccountRequest
+	(*GetAccountResponse)(nil),             // 12: fairlead.admin.v1.GetAccountResponse
+	(*Finding)(nil),                        // 13: fairlead.admin.v1.Finding
+	(*DiagnoseRequest)(nil),                // 14: fairlead.admin.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),               // 15: fairlead.admin.v1.DiagnoseResponse
+	(*GetSupportRequest)(nil),              // 16: fairlead.admin.v1.GetSupportRequest
+	(*GetSupportResponse)(nil),             // 17: fairlead.admin.v1.GetSupportResponse
+	(*SupportFile)(nil),                    // 18: fairlead.admin.v1.SupportFile
+	(*SetLogLevelRequest)(nil),             // 19: fairlead.admin.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),            // 20: fairlead.admin.v1.SetLogLevelResponse
+	(*PauseAccountRequest)(nil),            // 21: fairlead.admin.v1.PauseAccountRequest
+	(*PauseAccountResponse)(nil),           // 22: fairlead.admin.v1.PauseAccountResponse
+	(*RemoveAccountRequest)(nil),           // 23: fairlead.admin.v1.RemoveAccountRequest
+	(*RemoveAccountResponse)(nil),          // 24: fairlead.admin.v1.RemoveAccountResponse
+	(*ReleaseAccountRequest)(nil),          // 25: fairlead.admin.v1.ReleaseAccountRequest
+	(*ReleaseAccountResponse)(nil),         // 26: fairlead.admin.v1.ReleaseAccountResponse
+	(*ResumeAccountRequest)(nil),           // 27: fairlead.admin.v1.ResumeAccountRequest
+	(*ResumeAccountResponse)(nil),          // 28: fairlead.admin.v1.ResumeAccountResponse
+	(*ResyncAccountRequest)(nil),           // 29: fairlead.admin.v1.ResyncAccountRequest
+	(*ResyncAccountResponse)(nil),          // 30: fairlead.admin.v1.ResyncAccountResponse
+	(*ResyncedGroup)(nil),                  // 31: fairlead.admin.v1.ResyncedGroup
+	(*CreateTokenRequest)(nil),             // 32: fairlead.admin.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),            // 33: fairlead.admin.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),              // 34: fairlead.admin.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),             // 35: fairlead.admin.v1.ListTokensResponse
+	(*Token)(nil),                          // 36: fairlead.admin.v1.Token
+	(*RevokeTokenRequest)(nil),             // 37: fairlead.admin.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),            // 38: fairlead.admin.v1.RevokeTokenResponse
+	(*ExecuteRequest)(nil),                 // 39: fairlead.admin.v1.ExecuteRequest
+	(*ExecuteResponse)(nil),                // 40: fairlead.admin.v1.ExecuteResponse
+	(*ListAuditRequest)(nil),               // 41: fairlead.admin.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),              // 42: fairlead.admin.v1.ListAuditResponse
+	(*AuditEntry)(nil),                     // 43: fairlead.admin.v1.AuditEntry
+	(*RotateKeyRequest)(nil),               // 44: fairlead.admin.v1.RotateKeyRequest
+	(*RotateKeyResponse)(nil),              // 45: fairlead.admin.v1.RotateKeyResponse
+	(*ReplaceAuthorityRequest)(nil),        // 46: fairlead.admin.v1.ReplaceAuthorityRequest
+	(*ReplaceAuthorityResponse)(nil),       // 47: fairlead.admin.v1.ReplaceAuthorityResponse
+	(*ListOperationsRequest)(nil),          // 48: fairlead.admin.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),         // 49: fairlead.admin.v1.ListOperationsResponse
+	(*Operation)(nil),                      // 50: fairlead.admin.v1.Operation
+	(*ListOperationsModesRequest)(nil),     // 51: fairlead.admin.v1.ListOperationsModesRequest
+	(*ListOperationsModesResponse)(nil),    // 52: fairlead.admin.v1.ListOperationsModesResponse
+	(*OperationsMode)(nil),                 // 53: fairlead.admin.v1.OperationsMode
+	(*SetOperationsModeRequest)(nil),       // 54: fairlead.admin.v1.SetOperationsModeRequest
+	(*SetOperationsModeResponse)(nil),      // 55: fairlead.admin.v1.SetOperationsModeResponse
+	(*IssuePluginCertificateRequest)(nil),  // 56: fairlead.admin.v1.IssuePluginCertificateRequest
+	(*IssuePluginCertificateResponse)(nil), // 57: fairlead.admin.v1.IssuePluginCertificateResponse
+	(*ListDynamicAccountsRequest)(nil),     // 58: fairlead.admin.v1.ListDynamicAccountsRequest
+	(*ListDynamicAccountsResponse)(nil),    // 59: fairlead.admin.v1.ListDynamicAccountsResponse
+	(*FoundAccounts)(nil),                  // 60: fairlead.admin.v1.FoundAccounts
+	(*DynamicAccount)(nil),                 // 61: fairlead.admin.v1.DynamicAccount
+	(*PutDynamicAccountsRequest)(nil),      // 62: fairlead.admin.v1.PutDynamicAccountsRequest
+	(*PutDynamicAccountsResponse)(nil),     // 63: fairlead.admin.v1.PutDynamicAccountsResponse
+	(*DynamicResult)(nil),                  // 64: fairlead.admin.v1.DynamicResult
+	(*ChangeDynamicAccountsRequest)(nil),   // 65: fairlead.admin.v1.ChangeDynamicAccountsRequest
+	(*ChangeDynamicAccountsResponse)(nil),  // 66: fairlead.admin.v1.ChangeDynamicAccountsResponse
+	(*DisconnectAgentRequest)(nil),         // 67: fairlead.admin.v1.DisconnectAgentRequest
+	(*DisconnectAgentResponse)(nil),        // 68: fairlead.admin.v1.DisconnectAgentResponse
+	(*MigrationScope)(nil),                 // 69: fairlead.admin.v1.MigrationScope
+	(*MigrationEntry)(nil),                 // 70: fairlead.admin.v1.MigrationEntry
+	(*PlanMigrationRequest)(nil),           // 71: fairlead.admin.v1.PlanMigrationRequest
+	(*PlanMigrationResponse)(nil),          // 72: fairlead.admin.v1.PlanMigrationResponse
+	(*MigrationStep)(nil),                  // 73: fairlead.admin.v1.MigrationStep
+	(*MigrationSecret)(nil),                // 74: fairlead.admin.v1.MigrationSecret
+	(*ApplyMigrationRequest)(nil),          // 75: fairlead.admin.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),         // 76: fairlead.admin.v1.ApplyMigrationResponse
+	(*MigrationResult)(nil),                // 77: fairlead.admin.v1.MigrationResult
+	(*RollbackMigrationRequest)(nil),       // 78: fairlead.admin.v1.RollbackMigrationRequest
+	(*RollbackMigrationResponse)(nil),      // 79: fairlead.admin.v1.RollbackMigrationResponse
+	(*ListWavesRequest)(nil),               // 80: fairlead.admin.v1.ListWavesRequest
+	(*ListWavesResponse)(nil),              // 81: fairlead.admin.v1.ListWavesResponse
+	(*Wave)(nil),                           // 82: fairlead.admin.v1.Wave
+	(*WaveAccount)(nil),                    // 83: fairlead.admin.v1.WaveAccount
+	(*GetActivityRequest)(nil),             // 84: fairlead.admin.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),            // 85: fairlead.admin.v1.GetActivityResponse
+	(*Minute)(nil),                         // 86: fairlead.admin.v1.Minute
+	(*ListApplicationsRequest)(nil),        // 87: fairlead.admin.v1.ListApplicationsRequest
+	(*ListApplicationsResponse)(nil),       // 88: fairlead.admin.v1.ListApplicationsResponse
+	(*Application)(nil),                    // 89: fairlead.admin.v1.Application
+	(*GetApplicationRequest)(nil),          // 90: fairlead.admin.v1.GetApplicationRequest
+	(*GetApplicationResponse)(nil),         // 91: fairlead.admin.v1.GetApplicationResponse
+	(*CachedObject)(nil),                   // 92: fairlead.admin.v1.CachedObject
+	(*ListFreezesRequest)(nil),             // 93: fairlead.admin.v1.ListFreezesRequest
+	(*ListFreezesResponse)(nil),            // 94: fairlead.admin.v1.ListFreezesResponse
+	(*Freeze)(nil),                         // 95: fairlead.admin.v1.Freeze
+	(*FreezeAccountsRequest)(nil),          // 96: fairlead.admin.v1.FreezeAccountsRequest
+	(*FreezeAccountsResponse)(nil),         // 97: fairlead.admin.v1.FreezeAccountsResponse
+	(*UnfreezeAccountsRequest)(nil),        // 98: fairlead.admin.v1.UnfreezeAccountsRequest
+	(*UnfreezeAccountsResponse)(nil),       // 99: fairlead.admin.v1.UnfreezeAccountsResponse
+	(*ListReceiptsRequest)(nil),            // 100: fairlead.admin.v1.ListReceiptsRequest
+	(*ListReceiptsResponse)(nil),           // 101: fairlead.admin.v1.ListReceiptsResponse
+	(*GetReceiptKeyRequest)(nil),           // 102: fairlead.admin.v1.GetReceiptKeyRequest
+	(*GetReceiptKeyResponse)(nil),          // 103: fairlead.admin.v1.GetReceiptKeyResponse
+	(*ListGroupsRequest)(nil),              // 104: fairlead.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 105: fairlead.admin.v1.ListGroupsResponse
+	(*SetGroupRequest)(nil),                // 106: fairlead.admin.v1.SetGroupRequest
+	(*SetGroupResponse)(nil),               // 107: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 108: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 109: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 110: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 111: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 112: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 113: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 114: fairlead.admin.v1.Rollout
+	(*AbortRolloutsRequest)(nil),           // 115: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 116: fairlead.admin.v1.AbortRolloutsResponse
+	(*ReleaseGroupsRequest)(nil),           // 117: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 118: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 119: fairlead.admin.v1.Group
+	nil,                                    // 120: fairlead.admin.v1.Account.LabelsEntry
+	nil,                                    // 121: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 122: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 123: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 124: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 125: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*SyncGroupResponse_Account)(nil),      // 126: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 127: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 128: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 129: fairlead.admin.v1.Rollout.Member
+	(*Group_Last)(nil),                     // 130: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 131: fairlead.admin.v1.Group.Wave
+	nil,                                    // 132: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 133: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	132, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	133, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	3,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	2,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	132, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	132, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	133, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	133, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	6,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	132, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	133, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	9,   // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	132, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	132, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
-	12,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
-	94,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	119, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	132, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
-	9,   // 14: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
-	12,  // 15: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	132, // 16: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	12,  // 17: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	132, // 18: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
-	17,  // 19: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
-	30,  // 20: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
-	35,  // 21: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	132, // 22: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	132, // 23: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	132, // 24: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	42,  // 25: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	132, // 26: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	49,  // 27: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	132, // 28: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	132, // 29: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	132, // 30: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	132, // 31: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	132, // 32: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
-	52,  // 33: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	132, // 34: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	120, // 35: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	60,  // 36: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
-	59,  // 37: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	132, // 38: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	121, // 39: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	122, // 40: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	132, // 41: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	132, // 42: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
-	63,  // 43: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	60,  // 44: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
-	63,  // 45: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	69,  // 46: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	123, // 47: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	124, // 48: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	68,  // 49: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	72,  // 50: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
-	12,  // 51: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	73,  // 52: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	68,  // 53: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	76,  // 54: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	76,  // 55: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	81,  // 56: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	132, // 57: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	82,  // 58: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	132, // 59: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	85,  // 60: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	132, // 61: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	88,  // 62: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	91,  // 63: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	132, // 64: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	132, // 65: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	94,  // 66: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	132, // 67: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	132, // 68: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	132, // 69: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	118, // 70: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	125, // 71: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	113, // 72: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	132, // 73: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	132, // 74: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	127, // 75: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	128, // 76: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	130, // 77: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	132, // 78: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	129, // 79: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	126, // 80: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	128, // 81: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	132, // 82: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	131, // 83: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	0,   // 84: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	7,   // 85: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	10,  // 86: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	4,   // 87: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	22,  // 88: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	24,  // 89: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	20,  // 90: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	26,  // 91: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	28,  // 92: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	31,  // 93: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	33,  // 94: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	36,  // 95: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	38,  // 96: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	40,  // 97: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	43,  // 98: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	45,  // 99: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	47,  // 100: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	50,  // 101: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	57,  // 102: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	61,  // 103: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	64,  // 104: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	70,  // 105: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	74,  // 106: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	77,  // 107: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	79,  // 108: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	66,  // 109: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	53,  // 110: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	55,  // 111: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	13,  // 112: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	15,  // 113: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	18,  // 114: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	83,  // 115: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	86,  // 116: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	89,  // 117: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	92,  // 118: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	95,  // 119: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	97,  // 120: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	99,  // 121: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	101, // 122: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	103, // 123: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	116, // 124: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	105, // 125: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	107, // 126: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	109, // 127: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	111, // 128: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	114, // 129: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	1,   // 130: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	8,   // 131: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	11,  // 132: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	5,   // 133: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	23,  // 134: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	25,  // 135: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	21,  // 136: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	27,  // 137: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	29,  // 138: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	32,  // 139: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	34,  // 140: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	37,  // 141: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	39,  // 142: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	41,  // 143: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	44,  // 144: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	46,  // 145: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	48,  // 146: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	51,  // 147: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	58,  // 148: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	62,  // 149: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	65,  // 150: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	71,  // 151: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	75,  // 152: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	78,  // 153: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	80,  // 154: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	67,  // 155: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	54,  // 156: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	56,  // 157: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	14,  // 158: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	16,  // 159: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	19,  // 160: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	84,  // 161: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	87,  // 162: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	90,  // 163: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	93,  // 164: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	96,  // 165: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	98,  // 166: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	100, // 167: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	102, // 168: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	104, // 169: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	117, // 170: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	106, // 171: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	108, // 172: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	110, // 173: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	112, // 174: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	115, // 175: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	130, // [130:176] is the sub-list for method output_type
-	84,  // [84:130] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	133, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	133, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	13,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
+	95,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
+	120, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	133, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	10,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	9,   // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
+	13,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
+	133, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	13,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
+	133, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	18,  // 20: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
+	31,  // 21: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
+	10,  // 22: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	36,  // 23: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
+	133, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	133, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	133, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	43,  // 27: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
+	133, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	50,  // 29: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
+	133, // 30: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	133, // 31: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	133, // 32: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	133, // 33: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	133, // 34: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	53,  // 35: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
+	133, // 36: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	121, // 37: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	61,  // 38: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
+	60,  // 39: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
+	133, // 40: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	122, // 41: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	123, // 42: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	133, // 43: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	133, // 44: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	64,  // 45: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	61,  // 46: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
+	64,  // 47: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	70,  // 48: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
+	124, // 49: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	125, // 50: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	69,  // 51: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	73,  // 52: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
+	13,  // 53: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
+	74,  // 54: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	69,  // 55: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	77,  // 56: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	77,  // 57: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	82,  // 58: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	133, // 59: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	83,  // 60: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	133, // 61: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	86,  // 62: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	133, // 63: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	89,  // 64: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	92,  // 65: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	133, // 66: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	133, // 67: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	95,  // 68: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	133, // 69: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	133, // 70: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	133, // 71: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	119, // 72: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	126, // 73: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	114, // 74: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	133, // 75: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	133, // 76: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	128, // 77: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	129, // 78: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	131, // 79: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	133, // 80: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	130, // 81: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	127, // 82: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	129, // 83: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	133, // 84: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	132, // 85: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	0,   // 86: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	7,   // 87: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	11,  // 88: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	4,   // 89: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	23,  // 90: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	25,  // 91: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	21,  // 92: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	27,  // 93: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	29,  // 94: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	32,  // 95: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	34,  // 96: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	37,  // 97: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	39,  // 98: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	41,  // 99: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	44,  // 100: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	46,  // 101: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	48,  // 102: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	51,  // 103: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	58,  // 104: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	62,  // 105: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	65,  // 106: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	71,  // 107: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	75,  // 108: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	78,  // 109: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	80,  // 110: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	67,  // 111: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	54,  // 112: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	56,  // 113: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	14,  // 114: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	16,  // 115: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	19,  // 116: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	84,  // 117: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	87,  // 118: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	90,  // 119: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	93,  // 120: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	96,  // 121: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	98,  // 122: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	100, // 123: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	102, // 124: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	104, // 125: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	117, // 126: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	106, // 127: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	108, // 128: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	110, // 129: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	112, // 130: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	115, // 131: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	1,   // 132: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	8,   // 133: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	12,  // 134: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	5,   // 135: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	24,  // 136: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	26,  // 137: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	22,  // 138: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	28,  // 139: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	30,  // 140: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	33,  // 141: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	35,  // 142: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	38,  // 143: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	40,  // 144: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	42,  // 145: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	45,  // 146: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	47,  // 147: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	49,  // 148: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	52,  // 149: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	59,  // 150: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	63,  // 151: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	66,  // 152: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	72,  // 153: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	76,  // 154: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	79,  // 155: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	81,  // 156: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	68,  // 157: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	55,  // 158: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	57,  // 159: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	15,  // 160: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	17,  // 161: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	20,  // 162: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	85,  // 163: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	88,  // 164: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	91,  // 165: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	94,  // 166: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	97,  // 167: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	99,  // 168: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	101, // 169: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	103, // 170: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	105, // 171: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	118, // 172: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	107, // 173: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	109, // 174: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	111, // 175: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	113, // 176: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	116, // 177: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	132, // [132:178] is the sub-list for method output_type
+	86,  // [86:132] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -9109,7 +9210,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 	if File_fairlead_admin_v1_admin_proto != nil {
 		return
 	}
-	file_fairlead_admin_v1_admin_proto_msgTypes[39].OneofWrappers = []any{
+	file_fairlead_admin_v1_admin_proto_msgTypes[40].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_ExitCode)(nil),
@@ -9120,7 +9221,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   132,
+			NumMessages:   133,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

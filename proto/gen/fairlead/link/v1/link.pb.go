@@ -95,7 +95,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type Outcome_State int32
@@ -158,7 +158,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53, 0}
 }
 
 type Cause_Type int32
@@ -231,7 +231,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54, 0}
 }
 
 type Failure_Cause int32
@@ -290,7 +290,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -965,7 +965,10 @@ type Agent struct {
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	Zone    string `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The capability from the agent's Hello. Set by the bridge.
-	Capability    uint32 `protobuf:"varint,6,opt,name=capability,proto3" json:"capability,omitempty"`
+	Capability uint32 `protobuf:"varint,6,opt,name=capability,proto3" json:"capability,omitempty"`
+	// The pins of the CAs that the agent would accept from a bridge on its next connection. Empty if the agent does not
+	// report them.
+	TrustedPins   []string `protobuf:"bytes,7,rep,name=trusted_pins,json=trustedPins,proto3" json:"trusted_pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,6 +1043,13 @@ func (x *Agent) GetCapability() uint32 {
 		return x.Capability
 	}
 	return 0
+}
+
+func (x *Agent) GetTrustedPins() []string {
+	if x != nil {
+		return x.TrustedPins
+	}
+	return nil
 }
 
 // Resume identifies an account that a process was attached to before it lost its session.
@@ -1625,7 +1635,10 @@ type Facts struct {
 	// The Kubernetes version, such as "v1.34.2".
 	ServerVersion string `protobuf:"bytes,4,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	// A human-readable reason why the account does not currently work. Empty if it is healthy.
-	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The resources that the agent should cache but cannot list or watch, sorted. The problem field summarizes them for
+	// older bridges if they make the account degraded.
+	ListFailures  []*ListFailure `protobuf:"bytes,6,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1695,6 +1708,77 @@ func (x *Facts) GetProblem() string {
 	return ""
 }
 
+func (x *Facts) GetListFailures() []*ListFailure {
+	if x != nil {
+		return x.ListFailures
+	}
+	return nil
+}
+
+// ListFailure identifies resources whose cached rows may be out of date.
+type ListFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Clouddriver's table type, such as "pod". Empty for every kind in the namespace.
+	Type string `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	// Empty for every namespace.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The cause and the fix.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFailure) Reset() {
+	*x = ListFailure{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFailure) ProtoMessage() {}
+
+func (x *ListFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
+func (*ListFailure) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ListFailure) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *ListFailure) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Compared reports comparison results that the bridge cannot know. After an Attached that continues, it has the results
 // from an earlier session. After a Survey, it has the groups that are empty on both sides.
 type Compared struct {
@@ -1710,7 +1794,7 @@ type Compared struct {
 
 func (x *Compared) Reset() {
 	*x = Compared{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +1806,7 @@ func (x *Compared) String() string {
 func (*Compared) ProtoMessage() {}
 
 func (x *Compared) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[14]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +1819,7 @@ func (x *Compared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compared.ProtoReflect.Descriptor instead.
 func (*Compared) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Compared) GetAccount() string {
@@ -1776,7 +1860,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1872,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[15]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1885,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Heartbeat) GetNumber() uint64 {
@@ -1823,7 +1907,7 @@ type Metrics struct {
 
 func (x *Metrics) Reset() {
 	*x = Metrics{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1919,7 @@ func (x *Metrics) String() string {
 func (*Metrics) ProtoMessage() {}
 
 func (x *Metrics) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[16]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1932,7 @@ func (x *Metrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metrics.ProtoReflect.Descriptor instead.
 func (*Metrics) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Metrics) GetText() []byte {
@@ -1869,7 +1953,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +1965,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[17]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +1978,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -1941,7 +2025,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2037,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[18]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2050,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Welcome) GetCapability() uint32 {
@@ -2087,7 +2171,7 @@ type AccountVerdict struct {
 
 func (x *AccountVerdict) Reset() {
 	*x = AccountVerdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2183,7 @@ func (x *AccountVerdict) String() string {
 func (*AccountVerdict) ProtoMessage() {}
 
 func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[19]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2196,7 @@ func (x *AccountVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountVerdict.ProtoReflect.Descriptor instead.
 func (*AccountVerdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AccountVerdict) GetAccount() string {
@@ -2180,7 +2264,7 @@ type AccountSettings struct {
 
 func (x *AccountSettings) Reset() {
 	*x = AccountSettings{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2276,7 @@ func (x *AccountSettings) String() string {
 func (*AccountSettings) ProtoMessage() {}
 
 func (x *AccountSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[20]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2289,7 @@ func (x *AccountSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSettings.ProtoReflect.Descriptor instead.
 func (*AccountSettings) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AccountSettings) GetLogLevel() string {
@@ -2275,7 +2359,7 @@ type CachePolicy struct {
 
 func (x *CachePolicy) Reset() {
 	*x = CachePolicy{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2371,7 @@ func (x *CachePolicy) String() string {
 func (*CachePolicy) ProtoMessage() {}
 
 func (x *CachePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[21]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2384,7 @@ func (x *CachePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachePolicy.ProtoReflect.Descriptor instead.
 func (*CachePolicy) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CachePolicy) GetKinds() []string {
@@ -2356,7 +2440,7 @@ type Assign struct {
 
 func (x *Assign) Reset() {
 	*x = Assign{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2452,7 @@ func (x *Assign) String() string {
 func (*Assign) ProtoMessage() {}
 
 func (x *Assign) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[22]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2465,7 @@ func (x *Assign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assign.ProtoReflect.Descriptor instead.
 func (*Assign) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Assign) GetAccount() string {
@@ -2426,7 +2510,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2522,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[23]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2535,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Assigned) GetAccount() string {
@@ -2486,7 +2570,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2582,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[24]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2595,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Withdraw) GetAccount() string {
@@ -2536,7 +2620,7 @@ type Attached struct {
 
 func (x *Attached) Reset() {
 	*x = Attached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2632,7 @@ func (x *Attached) String() string {
 func (*Attached) ProtoMessage() {}
 
 func (x *Attached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[25]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2645,7 @@ func (x *Attached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attached.ProtoReflect.Descriptor instead.
 func (*Attached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Attached) GetAccount() string {
@@ -2599,7 +2683,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2695,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[26]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2708,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Survey) GetAccount() string {
@@ -2660,7 +2744,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2672,7 +2756,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[27]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2685,7 +2769,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Detached) GetAccount() string {
@@ -2722,7 +2806,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2818,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2831,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -2783,7 +2867,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2879,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2892,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -2851,7 +2935,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2863,7 +2947,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2876,7 +2960,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -2966,7 +3050,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3062,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3075,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -3017,7 +3101,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3113,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3126,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -3131,7 +3215,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3143,7 +3227,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3156,7 +3240,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Key) GetType() string {
@@ -3191,7 +3275,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3287,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3300,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Row) GetKey() *Key {
@@ -3244,7 +3328,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3340,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3353,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -3297,7 +3381,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3393,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3406,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Group) GetType() string {
@@ -3352,7 +3436,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3364,7 +3448,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3377,7 +3461,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -3415,7 +3499,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3427,7 +3511,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3440,7 +3524,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -3484,7 +3568,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3580,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3593,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Entry) GetKey() string {
@@ -3543,7 +3627,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3639,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3652,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -3669,7 +3753,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3765,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3778,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Ack) GetAccount() string {
@@ -3728,7 +3812,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3824,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3837,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -3781,7 +3865,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3793,7 +3877,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3806,7 +3890,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -3864,7 +3948,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +3960,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +3973,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Want) GetAccount() string {
@@ -3934,7 +4018,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3946,7 +4030,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3959,7 +4043,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -4015,7 +4099,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4027,7 +4111,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4040,7 +4124,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *OperationDown) GetId() string {
@@ -4143,7 +4227,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4155,7 +4239,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4168,7 +4252,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Start) GetAccount() string {
@@ -4222,7 +4306,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4234,7 +4318,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4247,7 +4331,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Cancel) GetReason() string {
@@ -4265,7 +4349,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4277,7 +4361,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4290,7 +4374,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -4308,7 +4392,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4404,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +4417,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *OperationUp) GetId() string {
@@ -4395,7 +4479,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4407,7 +4491,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4420,7 +4504,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -4467,7 +4551,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4479,7 +4563,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4492,7 +4576,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -4598,7 +4682,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +4694,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +4707,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -4697,7 +4781,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4793,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +4806,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Effect) GetResource() string {
@@ -4770,7 +4854,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +4866,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +4879,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -4864,7 +4948,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4876,7 +4960,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4889,7 +4973,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -5161,7 +5245,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5173,7 +5257,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5186,7 +5270,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -5209,7 +5293,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5221,7 +5305,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5234,7 +5318,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Caller) GetUser() string {
@@ -5274,7 +5358,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5370,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5383,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Get) GetKind() string {
@@ -5369,7 +5453,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5381,7 +5465,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5394,7 +5478,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *List) GetKinds() []string {
@@ -5458,7 +5542,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5554,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5567,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -5549,7 +5633,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5561,7 +5645,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5574,7 +5658,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -5625,7 +5709,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5637,7 +5721,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5650,7 +5734,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -5702,7 +5786,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5714,7 +5798,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5727,7 +5811,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Delete) GetKind() string {
@@ -5813,7 +5897,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5825,7 +5909,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5838,7 +5922,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Logs) GetKind() string {
@@ -5934,7 +6018,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5946,7 +6030,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6043,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Scale) GetKind() string {
@@ -6022,7 +6106,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6034,7 +6118,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6047,7 +6131,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Patch) GetKind() string {
@@ -6113,7 +6197,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6125,7 +6209,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6138,7 +6222,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -6183,7 +6267,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6195,7 +6279,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6208,7 +6292,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -6251,7 +6335,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6347,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6360,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Rollout) GetKind() string {
@@ -6314,7 +6398,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6326,7 +6410,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6339,7 +6423,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Top) GetNamespace() string {
@@ -6419,7 +6503,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\baccounts\x18\x05 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x122\n" +
 	"\aresumes\x18\x06 \x03(\v2\x18.fairlead.link.v1.ResumeR\aresumes\x12,\n" +
 	"\x12newest_cats_format\x18\a \x01(\rR\x10newestCatsFormat\x12'\n" +
-	"\x0faccounts_follow\x18\b \x01(\bR\x0eaccountsFollow\"\x9b\x01\n" +
+	"\x0faccounts_follow\x18\b \x01(\bR\x0eaccountsFollow\"\xbe\x01\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -6428,7 +6512,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x04zone\x18\x05 \x01(\tR\x04zone\x12\x1e\n" +
 	"\n" +
 	"capability\x18\x06 \x01(\rR\n" +
-	"capability\"L\n" +
+	"capability\x12!\n" +
+	"\ftrusted_pins\x18\a \x03(\tR\vtrustedPins\"L\n" +
 	"\x06Resume\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -6484,7 +6569,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15max_entries_per_agent\x18\x02 \x01(\rR\x12maxEntriesPerAgent\"[\n" +
 	"\bAccounts\x125\n" +
 	"\baccounts\x18\x01 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xcf\x01\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\x93\x02\n" +
 	"\x05Facts\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
 	"\n" +
@@ -6492,7 +6577,12 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"namespaces\x12K\n" +
 	"\x10custom_resources\x18\x03 \x03(\v2 .fairlead.link.v1.CustomResourceR\x0fcustomResources\x12%\n" +
 	"\x0eserver_version\x18\x04 \x01(\tR\rserverVersion\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\"\x98\x01\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x12B\n" +
+	"\rlist_failures\x18\x06 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\flistFailures\"W\n" +
+	"\vListFailure\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x98\x01\n" +
 	"\bCompared\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
@@ -6890,7 +6980,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Close_Code)(0),         // 0: fairlead.link.v1.Close.Code
 	(Outcome_State)(0),      // 1: fairlead.link.v1.Outcome.State
@@ -6910,163 +7000,165 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*CachingPolicy)(nil),   // 15: fairlead.link.v1.CachingPolicy
 	(*Accounts)(nil),        // 16: fairlead.link.v1.Accounts
 	(*Facts)(nil),           // 17: fairlead.link.v1.Facts
-	(*Compared)(nil),        // 18: fairlead.link.v1.Compared
-	(*Heartbeat)(nil),       // 19: fairlead.link.v1.Heartbeat
-	(*Metrics)(nil),         // 20: fairlead.link.v1.Metrics
-	(*Goodbye)(nil),         // 21: fairlead.link.v1.Goodbye
-	(*Welcome)(nil),         // 22: fairlead.link.v1.Welcome
-	(*AccountVerdict)(nil),  // 23: fairlead.link.v1.AccountVerdict
-	(*AccountSettings)(nil), // 24: fairlead.link.v1.AccountSettings
-	(*CachePolicy)(nil),     // 25: fairlead.link.v1.CachePolicy
-	(*Assign)(nil),          // 26: fairlead.link.v1.Assign
-	(*Assigned)(nil),        // 27: fairlead.link.v1.Assigned
-	(*Withdraw)(nil),        // 28: fairlead.link.v1.Withdraw
-	(*Attached)(nil),        // 29: fairlead.link.v1.Attached
-	(*Survey)(nil),          // 30: fairlead.link.v1.Survey
-	(*Detached)(nil),        // 31: fairlead.link.v1.Detached
-	(*Drain)(nil),           // 32: fairlead.link.v1.Drain
-	(*Close)(nil),           // 33: fairlead.link.v1.Close
-	(*InventoryUp)(nil),     // 34: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),           // 35: fairlead.link.v1.Batch
-	(*Change)(nil),          // 36: fairlead.link.v1.Change
-	(*Key)(nil),             // 37: fairlead.link.v1.Key
-	(*Row)(nil),             // 38: fairlead.link.v1.Row
-	(*Link)(nil),            // 39: fairlead.link.v1.Link
-	(*Group)(nil),           // 40: fairlead.link.v1.Group
-	(*Digest)(nil),          // 41: fairlead.link.v1.Digest
-	(*Page)(nil),            // 42: fairlead.link.v1.Page
-	(*Entry)(nil),           // 43: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),   // 44: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),             // 45: fairlead.link.v1.Ack
-	(*Credit)(nil),          // 46: fairlead.link.v1.Credit
-	(*Verdict)(nil),         // 47: fairlead.link.v1.Verdict
-	(*Want)(nil),            // 48: fairlead.link.v1.Want
-	(*Rejected)(nil),        // 49: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),   // 50: fairlead.link.v1.OperationDown
-	(*Start)(nil),           // 51: fairlead.link.v1.Start
-	(*Cancel)(nil),          // 52: fairlead.link.v1.Cancel
-	(*Received)(nil),        // 53: fairlead.link.v1.Received
-	(*OperationUp)(nil),     // 54: fairlead.link.v1.OperationUp
-	(*Output)(nil),          // 55: fairlead.link.v1.Output
-	(*Outcome)(nil),         // 56: fairlead.link.v1.Outcome
-	(*Cause)(nil),           // 57: fairlead.link.v1.Cause
-	(*Effect)(nil),          // 58: fairlead.link.v1.Effect
-	(*Failure)(nil),         // 59: fairlead.link.v1.Failure
-	(*Operation)(nil),       // 60: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),       // 61: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),          // 62: fairlead.link.v1.Caller
-	(*Get)(nil),             // 63: fairlead.link.v1.Get
-	(*List)(nil),            // 64: fairlead.link.v1.List
-	(*Apply)(nil),           // 65: fairlead.link.v1.Apply
-	(*Create)(nil),          // 66: fairlead.link.v1.Create
-	(*Replace)(nil),         // 67: fairlead.link.v1.Replace
-	(*Delete)(nil),          // 68: fairlead.link.v1.Delete
-	(*Logs)(nil),            // 69: fairlead.link.v1.Logs
-	(*Scale)(nil),           // 70: fairlead.link.v1.Scale
-	(*Patch)(nil),           // 71: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),  // 72: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),     // 73: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),         // 74: fairlead.link.v1.Rollout
-	(*Top)(nil),             // 75: fairlead.link.v1.Top
-	nil,                     // 76: fairlead.link.v1.Account.PermissionsEntry
-	nil,                     // 77: fairlead.link.v1.Account.LabelsEntry
+	(*ListFailure)(nil),     // 18: fairlead.link.v1.ListFailure
+	(*Compared)(nil),        // 19: fairlead.link.v1.Compared
+	(*Heartbeat)(nil),       // 20: fairlead.link.v1.Heartbeat
+	(*Metrics)(nil),         // 21: fairlead.link.v1.Metrics
+	(*Goodbye)(nil),         // 22: fairlead.link.v1.Goodbye
+	(*Welcome)(nil),         // 23: fairlead.link.v1.Welcome
+	(*AccountVerdict)(nil),  // 24: fairlead.link.v1.AccountVerdict
+	(*AccountSettings)(nil), // 25: fairlead.link.v1.AccountSettings
+	(*CachePolicy)(nil),     // 26: fairlead.link.v1.CachePolicy
+	(*Assign)(nil),          // 27: fairlead.link.v1.Assign
+	(*Assigned)(nil),        // 28: fairlead.link.v1.Assigned
+	(*Withdraw)(nil),        // 29: fairlead.link.v1.Withdraw
+	(*Attached)(nil),        // 30: fairlead.link.v1.Attached
+	(*Survey)(nil),          // 31: fairlead.link.v1.Survey
+	(*Detached)(nil),        // 32: fairlead.link.v1.Detached
+	(*Drain)(nil),           // 33: fairlead.link.v1.Drain
+	(*Close)(nil),           // 34: fairlead.link.v1.Close
+	(*InventoryUp)(nil),     // 35: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),           // 36: fairlead.link.v1.Batch
+	(*Change)(nil),          // 37: fairlead.link.v1.Change
+	(*Key)(nil),             // 38: fairlead.link.v1.Key
+	(*Row)(nil),             // 39: fairlead.link.v1.Row
+	(*Link)(nil),            // 40: fairlead.link.v1.Link
+	(*Group)(nil),           // 41: fairlead.link.v1.Group
+	(*Digest)(nil),          // 42: fairlead.link.v1.Digest
+	(*Page)(nil),            // 43: fairlead.link.v1.Page
+	(*Entry)(nil),           // 44: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),   // 45: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),             // 46: fairlead.link.v1.Ack
+	(*Credit)(nil),          // 47: fairlead.link.v1.Credit
+	(*Verdict)(nil),         // 48: fairlead.link.v1.Verdict
+	(*Want)(nil),            // 49: fairlead.link.v1.Want
+	(*Rejected)(nil),        // 50: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),   // 51: fairlead.link.v1.OperationDown
+	(*Start)(nil),           // 52: fairlead.link.v1.Start
+	(*Cancel)(nil),          // 53: fairlead.link.v1.Cancel
+	(*Received)(nil),        // 54: fairlead.link.v1.Received
+	(*OperationUp)(nil),     // 55: fairlead.link.v1.OperationUp
+	(*Output)(nil),          // 56: fairlead.link.v1.Output
+	(*Outcome)(nil),         // 57: fairlead.link.v1.Outcome
+	(*Cause)(nil),           // 58: fairlead.link.v1.Cause
+	(*Effect)(nil),          // 59: fairlead.link.v1.Effect
+	(*Failure)(nil),         // 60: fairlead.link.v1.Failure
+	(*Operation)(nil),       // 61: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),       // 62: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),          // 63: fairlead.link.v1.Caller
+	(*Get)(nil),             // 64: fairlead.link.v1.Get
+	(*List)(nil),            // 65: fairlead.link.v1.List
+	(*Apply)(nil),           // 66: fairlead.link.v1.Apply
+	(*Create)(nil),          // 67: fairlead.link.v1.Create
+	(*Replace)(nil),         // 68: fairlead.link.v1.Replace
+	(*Delete)(nil),          // 69: fairlead.link.v1.Delete
+	(*Logs)(nil),            // 70: fairlead.link.v1.Logs
+	(*Scale)(nil),           // 71: fairlead.link.v1.Scale
+	(*Patch)(nil),           // 72: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),  // 73: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),     // 74: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),         // 75: fairlead.link.v1.Rollout
+	(*Top)(nil),             // 76: fairlead.link.v1.Top
+	nil,                     // 77: fairlead.link.v1.Account.PermissionsEntry
+	nil,                     // 78: fairlead.link.v1.Account.LabelsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	8,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
 	16, // 1: fairlead.link.v1.SessionUp.accounts:type_name -> fairlead.link.v1.Accounts
 	17, // 2: fairlead.link.v1.SessionUp.facts:type_name -> fairlead.link.v1.Facts
-	19, // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	21, // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
+	20, // 3: fairlead.link.v1.SessionUp.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	22, // 4: fairlead.link.v1.SessionUp.goodbye:type_name -> fairlead.link.v1.Goodbye
 	7,  // 5: fairlead.link.v1.SessionUp.proof:type_name -> fairlead.link.v1.Proof
-	18, // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
-	20, // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
-	27, // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	22, // 9: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	23, // 10: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	29, // 11: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	31, // 12: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	19, // 13: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	32, // 14: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	33, // 15: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	19, // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
+	21, // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
+	28, // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
+	23, // 9: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	24, // 10: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	30, // 11: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	32, // 12: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	20, // 13: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	33, // 14: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	34, // 15: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
 	6,  // 16: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	30, // 17: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	26, // 18: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	28, // 19: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	31, // 17: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	27, // 18: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	29, // 19: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
 	9,  // 20: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
 	11, // 21: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
 	10, // 22: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
 	14, // 23: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	76, // 24: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	77, // 24: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
 	15, // 25: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
 	12, // 26: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	77, // 27: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	78, // 27: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
 	11, // 28: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
 	14, // 29: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	40, // 30: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	40, // 31: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	25, // 32: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	24, // 33: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	15, // 34: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	40, // 35: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	0,  // 36: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	35, // 37: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	41, // 38: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	42, // 39: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	36, // 40: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	38, // 41: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	37, // 42: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	39, // 43: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	39, // 44: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	37, // 45: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	37, // 46: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	37, // 47: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	40, // 48: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	40, // 49: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	43, // 50: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	45, // 51: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	46, // 52: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	47, // 53: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	48, // 54: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	49, // 55: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	40, // 56: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	40, // 57: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	40, // 58: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	51, // 59: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	52, // 60: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	53, // 61: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	60, // 62: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	55, // 63: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	56, // 64: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	1,  // 65: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	59, // 66: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	58, // 67: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	57, // 68: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	2,  // 69: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	3,  // 70: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	63, // 71: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	64, // 72: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	65, // 73: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	66, // 74: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	67, // 75: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	68, // 76: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	69, // 77: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	70, // 78: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	71, // 79: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	72, // 80: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	73, // 81: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	74, // 82: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	74, // 83: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	74, // 84: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	75, // 85: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	61, // 86: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	62, // 87: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	60, // 88: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	13, // 89: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	18, // 30: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	41, // 31: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	41, // 32: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	26, // 33: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	25, // 34: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	15, // 35: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	41, // 36: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	0,  // 37: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	36, // 38: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	42, // 39: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	43, // 40: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	37, // 41: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	39, // 42: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	38, // 43: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	40, // 44: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	40, // 45: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	38, // 46: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	38, // 47: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	38, // 48: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	41, // 49: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	41, // 50: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	44, // 51: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	46, // 52: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	47, // 53: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	48, // 54: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	49, // 55: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	50, // 56: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	41, // 57: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	41, // 58: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	41, // 59: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	52, // 60: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	53, // 61: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	54, // 62: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	61, // 63: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	56, // 64: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	57, // 65: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	1,  // 66: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	60, // 67: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	59, // 68: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	58, // 69: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	2,  // 70: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	3,  // 71: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	64, // 72: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	65, // 73: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	66, // 74: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	67, // 75: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	68, // 76: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	69, // 77: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	70, // 78: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	71, // 79: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	72, // 80: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	73, // 81: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	74, // 82: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	75, // 83: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	75, // 84: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	75, // 85: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	76, // 86: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	62, // 87: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	63, // 88: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	61, // 89: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	13, // 90: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -7098,35 +7190,35 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_Assign)(nil),
 		(*SessionDown_Withdraw)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[30].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[31].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[32].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[33].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[40].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[41].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
 		(*InventoryDown_Want)(nil),
 		(*InventoryDown_Rejected)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[46].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[47].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[50].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[51].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[56].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -7144,15 +7236,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[65].OneofWrappers = []any{}
 	file_fairlead_link_v1_link_proto_msgTypes[66].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   74,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
