@@ -1,0 +1,43 @@
+package cluster
+
+import "time"
+
+// timingConfig holds the delays and timeouts of watches. Tests shorten them.
+type timingConfig struct {
+	// retryDelay and maxRetryDelay are the initial and maximum backoff after a failure.
+	retryDelay, maxRetryDelay time.Duration
+	// denialGracePeriod is how long a kind must stay forbidden before it is dropped. A starting API server briefly
+	// forbids everything until it has loaded its roles.
+	denialGracePeriod time.Duration
+	// denialRetryInterval is how often a dropped kind is retried.
+	denialRetryInterval time.Duration
+	// debounceDelay is the wait after a CRD event or a change of the cluster info, because both arrive in bursts.
+	debounceDelay time.Duration
+	// rediscoverInterval is how often discovery runs when nothing triggers it.
+	rediscoverInterval time.Duration
+	// listSlotTimeout limits how long a list waits for the concurrency limit that all accounts share. After the
+	// timeout, the list starts anyway, so that slow accounts cannot block other accounts.
+	listSlotTimeout time.Duration
+	// eventTTL is how long Events are cached.
+	eventTTL time.Duration
+	// refillDelay applies to a kind with more resources than its cacheQuota allows. It is the wait between the removal
+	// of a cached resource and the relist that finds a replacement.
+	refillDelay time.Duration
+	// identityCheckInterval is how often to check whether the cluster was replaced.
+	identityCheckInterval time.Duration
+	// authCheckDelay is the wait between two checks of the credentials. The wait grows to maxAuthCheckDelay while the
+	// API server rejects the credentials.
+	authCheckDelay, maxAuthCheckDelay time.Duration
+	// catchUpTimeout is how long a watch may take to reach the API server's revision before its kind is relisted.
+	catchUpTimeout time.Duration
+}
+
+func defaultTiming() timingConfig {
+	return timingConfig{
+		retryDelay: 500 * time.Millisecond, maxRetryDelay: 30 * time.Second,
+		denialGracePeriod: 30 * time.Second, denialRetryInterval: 2 * time.Minute,
+		debounceDelay: 300 * time.Millisecond, rediscoverInterval: 30 * time.Minute, listSlotTimeout: 30 * time.Second,
+		eventTTL: 2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: time.Minute,
+		authCheckDelay: 2 * time.Second, maxAuthCheckDelay: 30 * time.Second, catchUpTimeout: 3 * time.Second,
+	}
+}

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// sinkError wraps an error from the sink.
+type sinkError struct{ err error }
+
+func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", e.err) }
+func (e *sinkError) Unwrap() error { return e.err }
+
+// handleListItem passes a list item to the sink. It waits for the sink to have capacity before it decodes the item.
+// Otherwise, every blocked list would hold a decoded resource and a decoder, and the decoder's interned strings would
+// no longer be in the CPU cache when the list resumes.
+func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
+	defer func(start time.Time) { w.listProcessingTime += time.Since(start) }(time.Now())
+	if sink, ok := w.sink.(BoundedSink); ok {
+		if err := sink.WaitForCapacity(ctx); err != nil {
+			return &sinkError{err}
+		}
+	}
+	_, err := w.handleEvent(ctx, watchEvent{raw: raw})
+	return err
+}
+
+// handleEvent passes one resource to the sink and returns its resource version. A resource that cannot be decoded is
+// counted and skipped, so that it does not block the others.
+func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version string, err error) {
+	kubejson.WithInventoryObject(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
+		if decodeErr != nil {
+			w.recordSkipped(decodeErr)
+			return
+		}
+		version, err = w.handleObject(ctx, e.deleted, object)
+	})
+	return version, err
+}
+
+func (w *kindWatch) handleObject(ctx context.Context, deleted bool, object map[string]any) (string, error) {
+	if w.metadataOnly {
+		object["apiVersion"], object["kind"] = w.mapping.GroupVersionKind.ToAPIVersionAndKind()
+	}
+	metadata, _ := object["metadata"].(map[string]any)
+	version, _ := metadata["resourceVersion"].(string)
+	key, err := cats.KeyOf(object)
+	if err != nil {
+		w.recordSkipped(err)
+		return version, nil
+	}
+	path := key.Path()
+	included := w.metadataOnly || w.filter.includes(object)
+	switch {
+	case deleted, !included && w.filter.onlySpinnakerManaged, included &&
+		!w.eventExpirer.track(path, object, time.Now()):
+		return version, w.remove(ctx, path, key)
+	case included:
+		return version, w.put(ctx, path, object)
+	}
+	return version, nil
+}
+
+// put passes a resource to the sink if the kind's quota admits it.
+func (w *kindWatch) put(ctx context.Context, path string, object map[string]any) error {
+	admitted, evicted := w.quota.admit(path)
+	if evicted != "" {
+		if err := w.removePath(ctx, evicted); err != nil {
+			return err
+		}
+	}
+	if !admitted {
+		return nil
+	}
+	if err := w.sink.Put(ctx, object); err != nil {
+		return &sinkError{err}
+	}
+	return nil
+}
+
+// removePath is like remove, for callers that have only the path.
+func (w *kindWatch) removePath(ctx context.Context, path string) error {
+	key, err := cats.PathKey(w.kind, path)
+	if err != nil {
+		return nil //nolint:nilerr // it came from a key
+	}
+	return w.remove(ctx, path, key)
+}
+
+// remove deletes a resource from the sink. It is safe to call for a resource that the sink does not have.
+func (w *kindWatch) remove(ctx context.Context, path string, key cats.Key) error {
+	w.quota.remove(path)
+	w.eventExpirer.untrack(path)
+	if err := w.sink.Delete(ctx, key); err != nil {
+		return &sinkError{err}
+	}
+	return nil
+}
+
+func (w *kindWatch) recordSkipped(err error) {
+	w.cluster.sharedState.metrics.undecodableObjects.Inc()
+	if w.state.recordSkipped(err) {
+		w.cluster.log.Error("skipping a resource that cannot be decoded", "kind", w.kind, "error", err)
+	}
+}
