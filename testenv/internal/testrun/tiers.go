@@ -74,7 +74,7 @@ func fullTier(unit []string) Plan {
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
-				suiteStep("tenfold"), suiteStep("pipelines"), moduleSuiteStep("operate"),
+				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
 			}},
 		),
 	}
