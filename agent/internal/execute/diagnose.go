@@ -32,6 +32,9 @@ const (
 	maxCausesWithLogLines = 3
 	// maxLogTailBytes limits how much of a container's log is read.
 	maxLogTailBytes = 256 << 10
+	// timestampResolution is the precision of Kubernetes timestamps, which are rounded down. Subtracting it from an age
+	// ensures that a stage never fails before its limit.
+	timestampResolution = time.Second
 )
 
 var errListTooLong = errors.New("the list has too many items")
@@ -78,8 +81,8 @@ type diagnosisReader struct {
 	ctx       context.Context
 	client    rest.Interface
 	namespace string
-	// serverTime is the Date header of the first response. The agent's own clock is never used, because a skew would
-	// change the ages of causes.
+	// serverTime is the Date header of the first response, minus timestampResolution. The agent's own clock is never
+	// used, because a skew would change the ages of causes.
 	serverTime time.Time
 	errs       []error
 }
@@ -100,7 +103,7 @@ func (r *execution) newDiagnosisReader(ctx context.Context, namespace string) (*
 	return reader, nil
 }
 
-// dateRecorder stores the first valid Date header of a response.
+// dateRecorder stores the time of the first response that has a valid Date header.
 type dateRecorder struct {
 	next http.RoundTripper
 	date *time.Time
@@ -110,7 +113,10 @@ type dateRecorder struct {
 func (d dateRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := d.next.RoundTrip(request)
 	if err == nil && d.date.IsZero() {
-		*d.date, _ = http.ParseTime(response.Header.Get("Date")) // An invalid header leaves the time unknown.
+		// An invalid header leaves the time unknown.
+		if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
+			*d.date = date.Add(-timestampResolution)
+		}
 	}
 	return response, err
 }

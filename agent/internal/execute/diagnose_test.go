@@ -318,3 +318,25 @@ func TestDiagnose_Reads(t *testing.T) {
 		}
 	})
 }
+
+// A cause with the timestamp 00:00:00 may have begun at 00:00:00.999, so at 00:00:15 it is only 14 seconds old for
+// sure.
+func TestDateRecorder_AllowsForRoundedTimestamps(t *testing.T) {
+	var now time.Time
+	recorder := dateRecorder{date: &now, next: fixedDate("Sat, 01 Jan 2000 00:00:15 GMT")}
+	response, err := recorder.RoundTrip(&http.Request{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = response.Body.Close()
+	if age := now.Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)); age != 14*time.Second {
+		t.Errorf("got an age of %s, want 14s", age)
+	}
+}
+
+// fixedDate is a fake transport whose responses have this Date header.
+type fixedDate string
+
+func (d fixedDate) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{Header: http.Header{"Date": {string(d)}}, Body: http.NoBody}, nil
+}

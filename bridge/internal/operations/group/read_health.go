@@ -71,6 +71,7 @@ func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 	health := g.checker.Report(ctx, &worst)
 	if health != nil {
 		health.Reason = summarizeReasons(worst, readings)
+		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
 	}
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, health
 }

@@ -73,7 +73,7 @@ func (c *Checker) Report(ctx context.Context, r *Reading) *clouddriverv1.Health 
 	if !r.IsAssessed() || r.State == health.Healthy {
 		return nil
 	}
-	result := &clouddriverv1.Health{Reason: r.Reason, LogLines: r.LogLines}
+	result := &clouddriverv1.Health{Reason: r.Reason, LogLines: r.LogLines, FailsInMs: MillisUntilFailure(*r)}
 	switch {
 	case !r.OverridesClouddriver:
 	case r.State == health.Failed:

@@ -37,8 +37,7 @@ const (
 type heldRead struct {
 	checker *Checker
 	op      *linkv1.Operation
-	// timeout is the requested duration of the hold. deadline is when the hold ends, unless holdEndTime adjusts it.
-	timeout  time.Duration
+	// deadline is when the hold ends if the state does not change.
 	deadline time.Time
 	// stop ends the hold for all accounts.
 	stop context.CancelFunc
@@ -68,8 +67,7 @@ func (c *Checker) HoldRead(ctx context.Context, op *linkv1.Operation, timeout ti
 	}
 	ctx, stop := context.WithTimeout(call.WithRepeatedRead(ctx), timeout+lastReadTimeout)
 	defer stop()
-	h := &heldRead{checker: c, op: op, timeout: timeout, deadline: time.Now().Add(timeout), stop: stop,
-		readings: readings}
+	h := &heldRead{checker: c, op: op, deadline: time.Now().Add(timeout), stop: stop, readings: readings}
 	var watchers errgroup.Group
 	watchers.SetLimit(maxWatchedAccounts)
 	for _, i := range pendingByUrgency(readings) {
@@ -123,15 +121,11 @@ func pendingByUrgency(readings []Reading) []int {
 func (h *heldRead) watch(ctx context.Context, i int) {
 	last, mustPause := h.readings[i], false
 	for reads := 1; last.orcaWouldPollAgain && ctx.Err() == nil; reads++ {
-		now, end := time.Now(), h.endTime()
-		if !now.Before(end) {
-			// At the deadline, let the other watchers finish their last reads.
-			if end.Before(h.deadline) {
-				h.stop()
-			}
+		now := time.Now()
+		if !now.Before(h.deadline) {
 			return
 		}
-		readAt := earliest(end, now.Add(watchTimeout), last.failsAt)
+		readAt := earliest(h.deadline, now.Add(watchTimeout), last.failsAt)
 		next, err := h.readNext(ctx, &last, readAt, mustPause)
 		if err != nil || !next.assessed && !next.IsNotFound() {
 			h.mu.Lock()
@@ -171,22 +165,6 @@ func (h *heldRead) readNext(ctx context.Context, last *Reading, readAt time.Time
 		op.GetGet().WaitAfterVersion, op.GetGet().WaitMs = last.resourceVersion, uint32(wait.Milliseconds()+1)
 	}
 	return c.read(ctx, last.Account, op)
-}
-
-// endTime returns when the hold ends if its readings do not change.
-func (h *heldRead) endTime() time.Time {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var failsAt time.Time
-	orcaDelay := manifestPollDelay
-	for i := range h.readings {
-		r := &h.readings[i]
-		failsAt = earliest(failsAt, r.failsAt)
-		if r.isJob {
-			orcaDelay = jobPollDelay
-		}
-	}
-	return holdEndTime(h.deadline, failsAt, h.timeout, orcaDelay)
 }
 
 // earliest returns the earliest time that is not zero, or the zero time if there is none.

@@ -93,36 +93,28 @@ func TestCheck_FailsWhenFailAfterExpires(t *testing.T) {
 	})
 }
 
-// The test plays Orca. It shifts the start of the cause through a whole cycle of polls.
-func TestCheck_KeepsOrcaAwakeAtFailAfterLimit(t *testing.T) {
-	for _, c := range []struct {
-		object                        string
-		orcaDelay, failAfter, maxLate time.Duration
-	}{
-		{unreadyReplicaSet, manifestPollDelay, 30 * time.Second, time.Second},
-		{unreadyReplicaSet, manifestPollDelay, 10 * time.Second, time.Second},
-		{unreadyReplicaSet, manifestPollDelay, 2 * time.Second, 5 * time.Second},
-		{runningJob, jobPollDelay, 30 * time.Second, time.Second},
-		{runningJob, jobPollDelay, time.Minute, time.Second},
-		{runningJob, jobPollDelay, 16 * time.Second, 5 * time.Second},
-		{runningJob, manifestPollDelay, 30 * time.Second, time.Second},
-	} {
-		name := fmt.Sprint("poll ", c.orcaDelay, " limit ", c.failAfter)
-		withAgent(t, name, c.object, func(t *testing.T, a *fakeAgent) {
-			a.policy.FailAfter = c.failAfter
-			for shift := time.Duration(0); shift < 16*time.Second; shift += 250 * time.Millisecond {
-				for _, queueDelay := range []time.Duration{0, 400 * time.Millisecond} {
-					a.crashingSince = time.Now().Add(shift)
-					for a.check(t.Context(), testHoldTimeout).health.GetState() != clouddriverv1.Health_STATE_FAILED {
-						time.Sleep(c.orcaDelay + queueDelay)
-					}
-					if late := time.Since(a.crashingSince) - c.failAfter; late < 0 || late > c.maxLate {
-						t.Errorf("a cause after %s failed the stage %s after the limit", shift, late)
-					}
-				}
+func TestCheck_ReportsTimeUntilFailure(t *testing.T) {
+	for failAfter, want := range map[time.Duration]uint64{0: 0, 30 * time.Second: 20001} {
+		withAgent(t, failAfter.String(), unreadyReplicaSet, func(t *testing.T, a *fakeAgent) {
+			a.policy.FailAfter, a.crashingSince = failAfter, time.Now().Add(-10*time.Second)
+			if r := a.check(t.Context(), 0); r.health.GetFailsInMs() != want {
+				t.Errorf("got %v, want a failure in %d ms", r.health, want)
 			}
 		})
 	}
+}
+
+func TestMillisUntilFailure_ReturnsEarliestLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now()
+		readings := []Reading{{}, {failsAt: now.Add(time.Minute)}, {failsAt: now.Add(time.Second)}}
+		if got := MillisUntilFailure(readings...); got != 1001 {
+			t.Errorf("got %d ms, want 1001", got)
+		}
+		if got := MillisUntilFailure(Reading{failsAt: now.Add(-time.Second)}); got != 1 {
+			t.Errorf("got %d ms for an expired limit, want 1", got)
+		}
+	})
 }
 
 func TestCheck_HoldsOnlyIfOrcaWouldPollAgain(t *testing.T) {

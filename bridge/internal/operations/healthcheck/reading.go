@@ -22,7 +22,6 @@ type Reading struct {
 	assessed bool
 	// orcaWouldPollAgain is true if Orca would poll again after this reading.
 	orcaWouldPollAgain bool
-	isJob              bool
 	resourceVersion    string
 	// failsAt is when fail-after expires for a current cause. It is zero if there is no such cause.
 	failsAt time.Time
@@ -39,13 +38,25 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 		return r
 	}
 	r.Assessment, r.assessed = c.opts.Policy.For(account).Assess(object, outcome.GetCauses()), true
-	r.isJob = object.Ref().HasKind("job")
 	r.resourceVersion = object.NestedObject("metadata").StringField("resourceVersion")
 	r.orcaWouldPollAgain = r.State == health.Progressing && (r.OverridesClouddriver || !isFinalInClouddriver(object))
 	if r.TimeUntilFailure > 0 {
 		r.failsAt = time.Now().Add(r.TimeUntilFailure)
 	}
 	return r
+}
+
+// MillisUntilFailure returns the time until the first of the readings reaches its fail-after limit, rounded up. It
+// returns 0 if no limit is running.
+func MillisUntilFailure(readings ...Reading) uint64 {
+	var first time.Time
+	for i := range readings {
+		first = earliest(first, readings[i].failsAt)
+	}
+	if first.IsZero() {
+		return 0
+	}
+	return uint64(max(time.Until(first), 0).Milliseconds()) + 1
 }
 
 // IsAssessed reports whether the read returned an object.

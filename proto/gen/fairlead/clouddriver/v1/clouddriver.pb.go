@@ -212,8 +212,7 @@ func (x *ExecuteRequest) GetHealthCheck() *HealthCheck {
 type HealthCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// While the resource is progressing, the bridge delays its response for up to this time. It responds as soon as the
-	// resource is healthy, has failed or is deleted. Zero means no delay. If a fail-after limit is near, the bridge can
-	// respond earlier, or up to 500 ms later.
+	// resource is healthy, has failed or is deleted. Zero means no delay.
 	HoldMs        uint32 `protobuf:"varint,1,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -264,7 +263,9 @@ type Health struct {
 	// Why the resource is not healthy, as plain text of bounded length. It can have several lines.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Container log lines, if the account's policy enables them.
-	LogLines      []string `protobuf:"bytes,3,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	LogLines []string `protobuf:"bytes,3,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	// The time until the resource fails if its current causes persist. Zero if no fail-after limit is running.
+	FailsInMs     uint64 `protobuf:"varint,4,opt,name=fails_in_ms,json=failsInMs,proto3" json:"fails_in_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +319,13 @@ func (x *Health) GetLogLines() []string {
 		return x.LogLines
 	}
 	return nil
+}
+
+func (x *Health) GetFailsInMs() uint64 {
+	if x != nil {
+		return x.FailsInMs
+	}
+	return 0
 }
 
 type ValidateManifestsRequest struct {
@@ -2166,11 +2174,12 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\fhealth_check\x18\n" +
 	" \x01(\v2$.fairlead.clouddriver.v1.HealthCheckR\vhealthCheck\"&\n" +
 	"\vHealthCheck\x12\x17\n" +
-	"\ahold_ms\x18\x01 \x01(\rR\x06holdMs\"\xc3\x01\n" +
+	"\ahold_ms\x18\x01 \x01(\rR\x06holdMs\"\xe3\x01\n" +
 	"\x06Health\x12;\n" +
 	"\x05state\x18\x01 \x01(\x0e2%.fairlead.clouddriver.v1.Health.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1b\n" +
-	"\tlog_lines\x18\x03 \x03(\tR\blogLines\"G\n" +
+	"\tlog_lines\x18\x03 \x03(\tR\blogLines\x12\x1e\n" +
+	"\vfails_in_ms\x18\x04 \x01(\x04R\tfailsInMs\"G\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11STATE_PROGRESSING\x10\x01\x12\x10\n" +

@@ -1,18 +1,26 @@
 package io.fairlead.clouddriver;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.time.Duration;
 
 /** The protocol's {@code Health}. A missing message or an unknown state leaves Clouddriver's state unchanged. */
 final class HealthResult {
+  /** No hold depends on a later failure, and this limit keeps a time in nanoseconds from overflowing. */
+  private static final Duration MAX_FAILS_IN = Duration.ofDays(1);
+
   final boolean progressing, failed;
   /** The reason as plain text, or an empty string. */
   final String reason;
+  /** The time until the resource fails: zero if it has failed, or null if no fail-after limit is running. */
+  final Duration failsIn;
   private final JsonNode logLines;
 
   HealthResult(JsonNode health) {
     this.progressing = health.path("state").asText().equals("STATE_PROGRESSING");
     this.failed = health.path("state").asText().equals("STATE_FAILED");
     this.reason = health.path("reason").asText();
+    long millis = Math.min(health.path("failsInMs").asLong(), MAX_FAILS_IN.toMillis());
+    this.failsIn = failed ? Duration.ZERO : millis > 0 ? Duration.ofMillis(millis) : null;
     this.logLines = health.path("logLines");
   }
 

@@ -15,23 +15,31 @@ import java.util.function.LongSupplier;
  * resource once, in sequence. These invariants protect Orca:
  *
  * <ul>
- *   <li>All holds of one poll end within one timeout.
+ *   <li>All regular holds of one poll end within one timeout.
  *   <li>The number of concurrent holds is limited, and no read waits for a slot.
  *   <li>Only the first poll of a wait may use more than half of the slots, so long waits leave room for new stages.
  *   <li>Nothing is held during a burst of new waits, because Orca's workers then have other work.
+ *   <li>No hold delays the response beyond the time at which a resource of the wait fails.
  * </ul>
+ *
+ * <p>A <i>final hold</i> keeps Orca from sleeping through a fail-after limit. Final holds have their own slots, because
+ * a stage needs only one, and cannot wait for a regular slot.
  */
 final class HoldLimiter {
   /** A burst is more than MAX_NEW_WAITS_PER_SLOT new waits for each slot within BURST_PERIOD. */
   static final int MAX_NEW_WAITS_PER_SLOT = 10;
   static final Duration BURST_PERIOD = Duration.ofSeconds(5);
+  /** How long a hold lasts beyond a fail-after limit, so that the bridge's last read sees the failure. */
+  private static final long FAILURE_GRACE_NANOS = Duration.ofMillis(250).toNanos();
 
   /** The permission to hold one read. Closing the hold frees its slot. */
   final class Hold implements AutoCloseable {
+    private final boolean isFinal;
     private long deadline;
 
-    private Hold(long deadline) {
+    private Hold(long deadline, boolean isFinal) {
       this.deadline = deadline;
+      this.isFinal = isFinal;
     }
 
     /** Shortens the hold if it would last longer than the timeout. */
@@ -48,7 +56,11 @@ final class HoldLimiter {
     @Override
     public void close() {
       synchronized (HoldLimiter.this) {
-        activeHolds--;
+        if (isFinal) {
+          activeFinalHolds--;
+        } else {
+          activeHolds--;
+        }
       }
     }
   }
@@ -64,6 +76,17 @@ final class HoldLimiter {
     }
   }
 
+  /** The resource of a wait that fails first, and the latest time at which Orca should be told. */
+  private static final class Failure {
+    final String resource;
+    final long deadline;
+
+    Failure(String resource, long deadline) {
+      this.resource = resource;
+      this.deadline = deadline;
+    }
+  }
+
   private final HoldSettings settings;
   private final LongSupplier nanoTime;
   // The fields below are guarded by this.
@@ -73,7 +96,10 @@ final class HoldLimiter {
   private final Map<List<String>, Poll> lastReads = new BoundedMap<>();
   /** The start times of the most recent waits, oldest first. */
   private final Deque<Long> waitStarts = new ArrayDeque<>();
+  /** The next failure of each wait, by execution ID. */
+  private final Map<String, Failure> nextFailures = new BoundedMap<>();
   private int activeHolds;
+  private int activeFinalHolds;
 
   HoldLimiter(HoldSettings settings, LongSupplier nanoTime) {
     this.settings = settings;
@@ -92,11 +118,43 @@ final class HoldLimiter {
     long now = nanoTime.getAsLong();
     Poll poll = recordRead(executionId, resource, now);
     int slots = poll.first ? settings.maxConcurrent : settings.maxConcurrent / 2;
-    if (poll.deadline - now <= 0 || activeHolds >= slots || isBurst(now)) {
+    Failure failure = nextFailures.get(executionId);
+    long remaining = Math.min(poll.deadline - now, failure == null ? Long.MAX_VALUE : failure.deadline - now);
+    if (remaining <= 0 || activeHolds >= slots || isBurst(now)) {
       return null;
     }
     activeHolds++;
-    return new Hold(poll.deadline);
+    return new Hold(now + remaining, false);
+  }
+
+  /**
+   * Returns a hold that lasts until the resource fails, if it is the first of its wait to fail and will do so within
+   * the window. Otherwise, it returns null.
+   */
+  synchronized Hold tryAcquireFinal(String executionId, String resource, Duration window) {
+    Failure failure = nextFailures.get(executionId);
+    if (failure == null || !failure.resource.equals(resource)) {
+      return null;
+    }
+    long now = nanoTime.getAsLong(), remaining = failure.deadline - now;
+    if (remaining <= 0 || remaining > window.toNanos() + FAILURE_GRACE_NANOS
+        || activeFinalHolds >= settings.maxConcurrent || isBurst(now)) {
+      return null;
+    }
+    activeFinalHolds++;
+    return new Hold(failure.deadline, true);
+  }
+
+  /** Records when a resource fails: zero if it has failed, or null if no fail-after limit is running. */
+  synchronized void recordFailureTime(String executionId, String resource, Duration failsIn) {
+    if (!settings.enabled || executionId == null) {
+      return;
+    }
+    nextFailures.computeIfPresent(executionId, (id, failure) -> failure.resource.equals(resource) ? null : failure);
+    if (failsIn != null) {
+      long deadline = nanoTime.getAsLong() + (failsIn.isZero() ? 0 : failsIn.toNanos() + FAILURE_GRACE_NANOS);
+      nextFailures.merge(executionId, new Failure(resource, deadline), (a, b) -> a.deadline - b.deadline <= 0 ? a : b);
+    }
   }
 
   /**

@@ -3,6 +3,7 @@ package io.fairlead.clouddriver;
 import com.netflix.spinnaker.clouddriver.model.JobProvider;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -12,6 +13,7 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.util.ReflectionUtils;
@@ -25,6 +27,11 @@ import org.springframework.util.ReflectionUtils;
  */
 final class StatusInterceptor {
   private static final Logger log = LoggerFactory.getLogger(StatusInterceptor.class);
+  /**
+   * A read gets a final hold if the resource fails within this window. Orca sleeps for 5 s between reads of a manifest
+   * and for 10 s between reads of a Job, so a later failure is read at most about a second late.
+   */
+  private static final Duration MANIFEST_WINDOW = Duration.ofSeconds(4), JOB_WINDOW = Duration.ofSeconds(9);
 
   /** Runs a read in the way that Clouddriver would, which may be on another thread. */
   private interface Dispatcher {
@@ -65,7 +72,7 @@ final class StatusInterceptor {
       return readStatus((String) arguments[0], read, checkedRead -> {
         arguments[1] = checkedRead;
         return method.invoke(queue, arguments);
-      }, ManifestStatus::apply, true);
+      }, ManifestStatus::apply, MANIFEST_WINDOW, true);
     }));
   }
 
@@ -91,7 +98,7 @@ final class StatusInterceptor {
     return Proxies.wrap(JobProvider.class, (method, arguments) ->
         method.getName().equals("collectJob") && isChecked(arguments[0])
             ? readStatus((String) arguments[0], () -> method.invoke(jobProvider, arguments), Callable::call,
-                RunJobStatus::apply, false)
+                RunJobStatus::apply, JOB_WINDOW, false)
             : method.invoke(jobProvider, arguments));
   }
 
@@ -104,18 +111,23 @@ final class StatusInterceptor {
   }
 
   private Object readStatus(String account, Callable<?> read, Dispatcher dispatcher, Updater updater,
-      boolean hasWarnings) throws InvocationTargetException {
+      Duration finalWindow, boolean hasWarnings) throws InvocationTargetException {
     String executionId = RequestContext.executionId();
     try {
       HealthCheck firstCheck = new HealthCheck(account, () -> 0);
       HealthCheck check = firstCheck;
       Object result = dispatcher.dispatch(() -> firstCheck.run(read));
-      boolean pending = apply(updater, result, check);
-      try (HoldLimiter.Hold hold = pending ? limiter.tryAcquire(executionId, check.resourceKey()) : null) {
-        if (hold != null) {
-          check = new HealthCheck(account, hold::remainingMillis);
-          result = check.run(read);
-          pending = apply(updater, result, check);
+      boolean pending = apply(updater, result, check, executionId);
+      List<Supplier<HoldLimiter.Hold>> holds = List.of(
+          () -> limiter.tryAcquire(executionId, firstCheck.resourceKey()),
+          () -> limiter.tryAcquireFinal(executionId, firstCheck.resourceKey(), finalWindow));
+      for (Supplier<HoldLimiter.Hold> acquire : holds) {
+        try (HoldLimiter.Hold hold = pending ? acquire.get() : null) {
+          if (hold != null) {
+            check = new HealthCheck(account, hold::remainingMillis);
+            result = check.run(read);
+            pending = apply(updater, result, check, executionId);
+          }
         }
       }
       if (pending && hasWarnings && executionId != null) {
@@ -130,12 +142,16 @@ final class StatusInterceptor {
   }
 
   /** Applies a check's result, and reports whether the resource is pending. */
-  private boolean apply(Updater updater, Object result, HealthCheck check) {
+  private boolean apply(Updater updater, Object result, HealthCheck check, String executionId) {
+    HealthResult health = new HealthResult(check.health());
+    if (check.isClaimed()) {
+      limiter.recordFailureTime(executionId, check.resourceKey(), health.failsIn);
+    }
     if (result == null || !check.isClaimed()) {
       return false; // The resource does not exist, or the read is a list.
     }
     try {
-      return updater.apply(result, new HealthResult(check.health()));
+      return updater.apply(result, health);
     } catch (ReflectiveOperationException | RuntimeException e) {
       warnUnsupported(result.getClass(), e.toString());
       return false;

@@ -34,6 +34,39 @@ class HoldLimiterTest {
   }
 
   @Test
+  void grantsFinalHoldsFromTheirOwnSlots() {
+    Duration window = Duration.ofSeconds(4);
+    List<HoldLimiter.Hold> finalHolds = new ArrayList<>();
+    for (int i = 0; i < 5; i++) {
+      assertEquals(i < 4, limiter.tryAcquire("regular" + i, "a") != null);
+    }
+    for (int i = 0; i < 5; i++) {
+      limiter.recordFailureTime("e" + i, "a", Duration.ofSeconds(3));
+      finalHolds.add(limiter.tryAcquireFinal("e" + i, "a", window));
+    }
+    assertEquals(3250, finalHolds.get(3).remainingMillis());
+    assertNull(finalHolds.get(4));
+    finalHolds.get(0).close();
+    assertNull(limiter.tryAcquire("regular5", "a"));
+    assertNull(limiter.tryAcquireFinal("e4", "b", window), "another resource fails first");
+    assertNull(limiter.tryAcquireFinal("e4", "a", Duration.ofSeconds(2)), "the next poll comes soon enough");
+    assertNotNull(limiter.tryAcquireFinal("e4", "a", window));
+  }
+
+  @Test
+  void endsHoldsWhenAnyResourceOfTheWaitFails() {
+    limiter.recordFailureTime("e", "b", Duration.ofSeconds(2));
+    limiter.recordFailureTime("e", "c", Duration.ofSeconds(3));
+    limiter.recordFailureTime("e", "a", null);
+    assertEquals(2250, grantedMillis("e", "a"));
+    limiter.recordFailureTime("e", "b", null); // The cause has disappeared.
+    assertEquals(5000, grantedMillis("e", "a"));
+    limiter.recordFailureTime("e", "b", Duration.ZERO);
+    assertEquals(0, grantedMillis("e", "c"));
+    assertEquals(5000, grantedMillis("other", "c"));
+  }
+
+  @Test
   void sharesOneTimeoutAmongTheReadsOfAPoll() {
     assertEquals(5000, grantedMillis("e", "a"));
     advanceSeconds(2);

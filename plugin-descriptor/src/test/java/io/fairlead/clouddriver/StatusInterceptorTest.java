@@ -145,6 +145,28 @@ class StatusInterceptorTest {
   }
 
   @Test
+  void holdsUntilANearFailureWithoutARegularSlot() throws Throwable {
+    assertTrue(limiter.tryAcquire("x", "a") != null && limiter.tryAcquire("y", "a") != null);
+    MDC.put("X-SPINNAKER-EXECUTION-ID", "execution:stage:task");
+    bridge.execute = untilHeld(response("unstable", "{'reason':'crash loop','failsInMs':'3000'}"),
+        response("unstable", FAILED));
+    assertTrue(readManifest("prod", "web").at("/status/failed/state").asBoolean());
+    assertEquals(List.of("0", "3250"), holds());
+
+    bridge.requests.clear();
+    MDC.put("X-SPINNAKER-EXECUTION-ID", "execution:other:task");
+    bridge.execute = response("unstable", "{'reason':'crash loop','failsInMs':'8000'}");
+    readManifest("prod", "web");
+    readJob("prod");
+    assertEquals(List.of("0", "0", ""), holds(), "the manifest fails first, but after Orca's next poll");
+
+    bridge.requests.clear();
+    MDC.put("X-SPINNAKER-EXECUTION-ID", "execution:job:task");
+    readJob("prod");
+    assertEquals(List.of("0", "", "8250", ""), holds(), "Orca sleeps longer between the reads of a Job");
+  }
+
+  @Test
   void addsTheReasonToAManifestAndOnlyWorsensItsStatus() throws Throwable {
     assertEquals("unstable: Waiting", manifestStatus("unstable", null));
     assertEquals("stable", manifestStatus("stable", REASON));
