@@ -28,7 +28,7 @@ func parseResponseFormat(r *http.Request) responseFormat {
 	if strings.HasPrefix(accept, "application/json;as=Table") {
 		return responseFormat{table: true, includeObject: r.URL.Query().Get("includeObject")}
 	}
-	return responseFormat{metadataOnly: strings.HasPrefix(accept, "application/json;as=PartialObjectMetadata")}
+	return responseFormat{metadataOnly: strings.Contains(accept, "application/json;as=PartialObjectMetadata")}
 }
 
 // typeMetaJSON returns the kind and apiVersion fields of an object or, with the suffix "List", of a list.

@@ -129,6 +129,9 @@ func (idleCluster) Status() cluster.Status { return cluster.Status{} }
 // SetStandby implements session.Cluster.
 func (idleCluster) SetStandby(bool) {}
 
+// SetOtherReplicaCaches implements session.Cluster.
+func (idleCluster) SetOtherReplicaCaches(bool) {}
+
 // ListDuration implements session.Cluster.
 func (idleCluster) ListDuration() (time.Duration, bool) { return 0, false }
 

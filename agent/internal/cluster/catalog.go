@@ -73,6 +73,8 @@ type serverLimits struct {
 	// inventoryLimiter limits the rate of the discovery, list and watch requests that fill the cache. operationLimiter
 	// limits the rate of the requests that operations send.
 	inventoryLimiter, operationLimiter *rate.Limiter
+	// watchCheckLimiter limits how often watch checks start. Their requests also pass inventoryLimiter.
+	watchCheckLimiter *rate.Limiter
 	// operationConcurrencyLimiter limits how many requests of operations run at the same time.
 	operationConcurrencyLimiter *transport.ConcurrencyLimiter
 
@@ -95,6 +97,7 @@ func (s *SharedState) limitsFor(url string) *serverLimits {
 	created := &serverLimits{
 		listLimiter:                 rate.NewLimiter(listStartRate, listStartBurst),
 		inventoryLimiter:            rate.NewLimiter(inventoryRate, inventoryBurst),
+		watchCheckLimiter:           rate.NewLimiter(watchCheckRateShare*inventoryRate, 1),
 		operationLimiter:            rate.NewLimiter(operationRate, operationBurst),
 		operationConcurrencyLimiter: transport.NewConcurrencyLimiter(),
 		accountSettings:             map[*Cluster]*linkv1.AccountSettings{},

@@ -35,7 +35,9 @@ type Options struct {
 	NoProxy bool
 	// RequestTimeout limits each request except watches. Zero means no timeout.
 	RequestTimeout time.Duration
-	UserAgent      string
+	// WatchCheckInterval is how often each watch is checked against the cluster. Zero disables the checks.
+	WatchCheckInterval time.Duration
+	UserAgent          string
 }
 
 // Cluster manages the connection, API discovery and watches for one account's API server.
@@ -49,6 +51,7 @@ type Cluster struct {
 	timing        timingConfig
 	infoCollector *infoCollector
 	reachability  reachabilityTracker
+	watchChecker  *watchChecker
 	// uid is the cluster's UID, or nil if it is unknown.
 	uid                 atomic.Pointer[string]
 	onClusterIdentified func()
@@ -117,6 +120,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		limits:              connection.limits,
 		timing:              defaultTiming(),
 		infoCollector:       newInfoCollector(account.Name),
+		watchChecker:        newWatchChecker(),
 		listSlots:           make(chan struct{}, maxListsPerAccount),
 		kindStates:          map[cats.Type]*kindState{},
 		rediscoverRequests:  make(chan struct{}, 1),
@@ -130,6 +134,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		}
 		c.infoCollector.setProblem("reach", problem)
 	}
+	c.timing.watchCheckInterval = opts.WatchCheckInterval
 	c.initClusterInfo()
 	return c, nil
 }

@@ -11,6 +11,8 @@
 //
 // A kind is dropped when the API server stops serving it or persistently forbids it.
 //
+// An open watch can miss changes, so each watch is periodically compared with a metadata-only list (watch_check.go).
+//
 // Invariants:
 //   - MarkSynced(t) follows Begin(t) only after every resource of a consistent list was passed to Put and the watch has
 //     started at that list's resource version. A timeout, an error or a partial list never leads to MarkSynced.

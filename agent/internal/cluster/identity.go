@@ -28,6 +28,7 @@ type clusterID struct {
 // checkIdentity reads the cluster's UID and revision to detect a cluster that was rebuilt at the same address or
 // restored from an etcd backup. It must run periodically, because the watches do not fail in these cases: a watch that
 // resumes from a future revision only stays silent. The check is skipped if the account cannot read identityNamespace.
+// The watch checks (runWatchChecks) repair the cache of such an account.
 func (r *watchManager) checkIdentity(ctx context.Context) {
 	c := r.cluster
 	ctx, cancel := context.WithTimeout(ctx, clusterCheckTimeout)

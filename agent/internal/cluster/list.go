@@ -39,6 +39,7 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 				continue
 			}
 		}
+		w.versionIndexes[namespace].reset()
 		version, count, err := w.newListWatcher(client, namespace).list(ctx, begin, func(raw []byte) error {
 			return w.handleListItem(ctx, raw)
 		})

@@ -22,6 +22,8 @@ type metrics struct {
 	requests           *prometheus.CounterVec
 	watchEvents        *prometheus.CounterVec
 	watchEnds          *prometheus.CounterVec
+	watchChecks        *prometheus.CounterVec
+	watchRepairs       *prometheus.CounterVec
 	undecodableObjects prometheus.Counter
 
 	mu         sync.Mutex
@@ -36,6 +38,12 @@ const (
 	reasonRelistRequested = "changed"
 	reasonNotSynced       = "not_listed"
 	reasonFailed          = "failed"
+)
+
+// These constants are the values of the cause label, which records why a watch check started a repair.
+const (
+	repairMissedChanges = "missed_changes"
+	repairRestored      = "restored"
 )
 
 func newMetrics() *metrics {
@@ -54,6 +62,10 @@ func newMetrics() *metrics {
 			"kind"),
 		watchEnds: vec("watch_ends_total",
 			"Watches and list requests that ended and caused a relist, by reason.", "reason"),
+		watchChecks: vec("watch_checks_total",
+			"Checks of a watch against the cluster, by result: in_sync, stale, postponed or failed.", "result"),
+		watchRepairs: vec("watch_repairs_total",
+			"Relists that a watch check started, by cause: missed_changes (one kind) or restored (all kinds).", "cause"),
 		undecodableObjects: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "agent",
@@ -69,6 +81,11 @@ func newMetrics() *metrics {
 		reasonNotSynced, reasonFailed} {
 		m.watchEnds.WithLabelValues(reason)
 	}
+	for _, result := range []checkResult{checkInSync, checkStale, checkPostponed, checkFailed} {
+		m.watchChecks.WithLabelValues(string(result))
+	}
+	m.watchRepairs.WithLabelValues(repairMissedChanges)
+	m.watchRepairs.WithLabelValues(repairRestored)
 	m.eventCounter("pod")
 	return m
 }
@@ -76,7 +93,7 @@ func newMetrics() *metrics {
 // Collectors returns the metrics of all clusters that use s.
 func (s *SharedState) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{s.metrics.requests, s.metrics.watchEvents, s.metrics.watchEnds,
-		s.metrics.undecodableObjects}
+		s.metrics.watchChecks, s.metrics.watchRepairs, s.metrics.undecodableObjects}
 }
 
 // eventCounter returns the watch event counter for kind t.

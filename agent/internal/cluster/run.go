@@ -24,6 +24,7 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { c.infoCollector.run(ctx, sink, c.timing.debounceDelay); return nil })
 	g.Go(func() error { c.runAuthChecks(ctx); return nil })
+	g.Go(func() error { c.runWatchChecks(ctx); return nil })
 	g.Go(func() error {
 		r := &watchManager{cluster: c, sink: sink, watches: map[cats.Type]*watchHandle{},
 			dropReasons: map[cats.Type]string{}}

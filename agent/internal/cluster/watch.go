@@ -39,6 +39,9 @@ type kindWatch struct {
 	eventExpirer      *eventExpirer
 	eventCounter      prometheus.Counter
 
+	// versionIndexes holds the versions that were delivered for each of namespaces. The map itself never changes.
+	versionIndexes map[string]*versionIndex
+
 	// denials records the 403 responses for each namespace. The key "" stands for the whole kind.
 	denials     map[string]*accessDenial
 	kindDropped bool
@@ -52,6 +55,7 @@ type kindWatch struct {
 func (w *kindWatch) run(ctx context.Context) {
 	defer w.cluster.infoCollector.setProblem(w.problemKey(), "")
 	w.denials, w.eventCounter = map[string]*accessDenial{}, w.cluster.sharedState.metrics.eventCounter(w.kind)
+	w.versionIndexes = newVersionIndexes(w.namespaces)
 	retry := backoff.Backoff{BaseDelay: w.cluster.timing.retryDelay, MaxDelay: w.cluster.timing.maxRetryDelay}
 	for ctx.Err() == nil {
 		synced, err := w.listAndWatch(ctx)
@@ -209,8 +213,11 @@ const maxConsecutiveServerErrors = 3
 // watchLoop watches from version and resumes whenever the watch ends. It returns when a relist is needed.
 func (w *kindWatch) watchLoop(ctx context.Context, src *listWatcher, version string, onStart func()) error {
 	retry := backoff.Backoff{BaseDelay: w.cluster.timing.retryDelay, MaxDelay: w.cluster.timing.maxRetryDelay}
+	defer w.registerForChecks(ctx, src.namespace, version)()
+	index := w.versionIndexes[src.namespace]
 	serverErrors := 0
 	onProgress := func(revision string) {
+		index.setRevision(revision)
 		w.state.markRecovered()
 		w.state.progress.setRevision(src.namespace, revision)
 	}
@@ -219,6 +226,8 @@ func (w *kindWatch) watchLoop(ctx context.Context, src *listWatcher, version str
 		var err error
 		version, err = src.watch(ctx, version, onStart, onProgress, func(e watchEvent) (string, error) {
 			w.eventCounter.Inc()
+			index.beginEvent()
+			defer index.endEvent()
 			return w.handleEvent(ctx, e)
 		})
 		if ctx.Err() != nil {

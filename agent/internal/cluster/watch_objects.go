@@ -33,6 +33,7 @@ func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
 // counted and skipped, so that it does not block the others.
 func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version string, err error) {
 	kubejson.WithInventoryObject(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
+		w.recordVersion(e, object)
 		if decodeErr != nil {
 			w.recordSkipped(decodeErr)
 			return

@@ -37,6 +37,7 @@ type configDocument struct {
 	Kubernetes struct {
 		NoProxy            bool                    `yaml:"noProxy"`
 		ReconnectTimeoutMs *int64                  `yaml:"reconnectTimeoutMs"`
+		WatchCheckSeconds  *int64                  `yaml:"watchCheckSeconds"`
 		ServerSideApply    serverSideApplyDocument `yaml:"serverSideApply"`
 		ExecPlugins        []string                `yaml:"execPlugins"`
 		Impersonate        Impersonation
@@ -267,6 +268,7 @@ func (b *builder) buildOtherSections(d *configDocument) {
 			b.addErrorf("kubernetes.reconnectTimeoutMs: invalid value %d: must not be negative", *ms)
 		}
 	}
+	b.setWatchCheckInterval(d.Kubernetes.WatchCheckSeconds)
 	b.buildServerSideApply(d.Kubernetes.ServerSideApply)
 	c.Kubernetes.ExecPlugins = d.Kubernetes.ExecPlugins
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate
@@ -287,6 +289,20 @@ func (b *builder) buildOtherSections(d *configDocument) {
 	b.buildLogging(&d.Logging)
 	if b.getenv("ARMORY_HUB") != "" {
 		c.Notes = append(c.Notes, Note{Key: "ARMORY_HUB", Text: "obsolete: Armory Cloud has been discontinued"})
+	}
+}
+
+// maxWatchCheckSeconds is the longest interval between watch checks, which is one day.
+const maxWatchCheckSeconds = 24 * 60 * 60
+
+func (b *builder) setWatchCheckInterval(seconds *int64) {
+	switch {
+	case seconds == nil:
+	case *seconds < 0 || *seconds > maxWatchCheckSeconds:
+		b.addErrorf("kubernetes.watchCheckSeconds: invalid value %d: must be between 0 and %d (0 disables the check)",
+			*seconds, maxWatchCheckSeconds)
+	default:
+		b.config.Kubernetes.WatchCheckInterval = time.Duration(*seconds) * time.Second
 	}
 }
 

@@ -103,6 +103,8 @@ type Kubernetes struct {
 	NoProxy bool
 	// Reconnect is the maximum delay before the agent reconnects after a session closes.
 	Reconnect time.Duration
+	// WatchCheckInterval is how often each watch is checked against the cluster. Zero disables the checks.
+	WatchCheckInterval time.Duration
 	// ServerSideApply selects which manifests use server-side apply.
 	ServerSideApply ServerSideApply
 	// ExecPlugins is the allowlist of commands that kubeconfigs may run.
@@ -266,7 +268,7 @@ func defaultConfig() *Config {
 			Address: "spin-clouddriver-grpc:9091",
 			Backoff: Backoff{Base: time.Second, Max: 2 * time.Minute, Multiplier: 1.6, Jitter: 0.2},
 		},
-		Kubernetes: Kubernetes{Reconnect: 5 * time.Second},
+		Kubernetes: Kubernetes{Reconnect: 5 * time.Second, WatchCheckInterval: 2 * time.Minute},
 		Server:     Server{Port: 8082},
 		Prometheus: Prometheus{Port: 8008},
 		Pprof:      Pprof{Port: 6060},

@@ -134,7 +134,7 @@ zoneId: zone
 		c.Logging.Fields["team"] != "ops" {
 		t.Errorf("%+v", c)
 	}
-	if diff := cmp.Diff(Kubernetes{NoProxy: true, Reconnect: time.Second,
+	if diff := cmp.Diff(Kubernetes{NoProxy: true, Reconnect: time.Second, WatchCheckInterval: 2 * time.Minute,
 		ServerSideApply: ServerSideApply{"never", map[string]string{"configmap": "always"}},
 		ExecPlugins:     []string{"get-token"}}, c.Kubernetes); diff != "" {
 		t.Error(diff)
@@ -312,6 +312,7 @@ func TestLoad_RejectsInvalidFiles(t *testing.T) {
 			`server.ssl.clientAuth: invalid value "perhaps": must be none, request, any, want or need`},
 		{"logging: {level: loud}", `logging.level: invalid value "loud": must be error, warn, info or debug`},
 		{"logging: {format: xml}", `logging.format: invalid value "xml": must be text or json`},
+		{"kubernetes: {watchCheckSeconds: -1}", `kubernetes.watchCheckSeconds: invalid value -1: must be between 0`},
 		{"timeoutSeconds: -1", `timeoutSeconds: invalid value -1: must not be negative`},
 		{"kubernetes: {accounts: {}}", `kubernetes.accounts: expected a list of mappings, got a mapping`},
 		{"kubernetes: {accounts: [1]}", `kubernetes.accounts: entry 1: expected a mapping, got a single value`},

@@ -121,6 +121,8 @@ func otherKeyDocs() map[string]keyDoc {
 	return map[string]keyDoc{
 		"kubernetes.noProxy":            {"`false`", "Ignore proxy environment variables for all API servers."},
 		"kubernetes.reconnectTimeoutMs": {"`5000`", "Delay before the agent reconnects after a bridge connection closes, in milliseconds."},
+		"kubernetes.watchCheckSeconds": {"`120`", "Interval between [checks of each watch](caching.md#watch-checks) " +
+			"against the cluster, in seconds. 0 disables the checks."},
 		"kubernetes.execPlugins": {"none", "Exec plugins that kubeconfigs are allowed to run, by name or path. " +
 			"See [credentials](credentials.md#other-exec-plugins)."},
 		"kubernetes.impersonate.enabled": {"`false`", "Run operations as the Spinnaker user who requested them, " +

@@ -177,6 +177,7 @@ func kubernetesKeys() map[string]keySpec {
 		"accounts":           mappingListKey(accountKeys()),
 		"noProxy":            supportedKey(typeBool),
 		"reconnectTimeoutMs": supportedKey(typeInt),
+		"watchCheckSeconds":  supportedKey(typeInt),
 		"execPlugins":        supportedKey(typeStringList),
 		"impersonate": mappingKey(map[string]keySpec{"enabled": supportedKey(typeBool),
 			"prefix": supportedKey(typeString), "groups": supportedKey(typeStringList)}),

@@ -145,6 +145,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.ClusterAcc
 		SharedState:         f.sharedClusterState,
 		NoProxy:             f.settings.noProxy,
 		RequestTimeout:      f.settings.requestTimeout,
+		WatchCheckInterval:  f.settings.watchCheckInterval,
 		UserAgent:           "fairlead-agent/" + f.agentVersion,
 	})
 	if err != nil {

@@ -109,6 +109,7 @@ func New(cfg *config.Config, opts Options) *Fleet {
 type sharedSettings struct {
 	noProxy                   bool
 	requestTimeout            time.Duration
+	watchCheckInterval        time.Duration
 	serverSideApply           config.ServerSideApply
 	impersonation             config.Impersonation
 	execPlugins               []string
@@ -117,8 +118,9 @@ type sharedSettings struct {
 
 func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 	return sharedSettings{noProxy: cfg.Kubernetes.NoProxy, requestTimeout: cfg.Timeout,
-		serverSideApply: cfg.Kubernetes.ServerSideApply,
-		impersonation:   cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
+		watchCheckInterval: cfg.Kubernetes.WatchCheckInterval,
+		serverSideApply:    cfg.Kubernetes.ServerSideApply,
+		impersonation:      cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
 		credentialRefreshInterval: cfg.Secrets.Refresh}
 }
 

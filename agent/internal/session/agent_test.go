@@ -47,6 +47,8 @@ func (s fakeCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	}
 }
 
+func (fakeCluster) SetOtherReplicaCaches(bool) {}
+
 func (s fakeCluster) SetStandby(standby bool) {
 	if s.standbyCalls != nil {
 		s.standbyCalls <- standby

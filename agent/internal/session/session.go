@@ -42,6 +42,8 @@ type Cluster interface {
 	// server took to serve the last lists.
 	SetStandby(standby bool)
 	ListDuration() (duration time.Duration, ok bool)
+	// SetOtherReplicaCaches reports whether another replica caches the account, even if the watches keep running.
+	SetOtherReplicaCaches(other bool)
 	// CatchUp returns once the sink has received the state of a kind as of the given time.
 	CatchUp(ctx context.Context, t cats.Type, since time.Time) error
 }

@@ -32,8 +32,10 @@ func (s *Session) setStandby(account string, standby bool) {
 	case !standby:
 		a.standby = standbyState{}
 		a.Cluster.SetStandby(false)
+		a.Cluster.SetOtherReplicaCaches(false)
 	case a.standby.since.IsZero():
 		a.standby.since = time.Now()
+		a.Cluster.SetOtherReplicaCaches(true)
 	}
 }
 
