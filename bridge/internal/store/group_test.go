@@ -167,5 +167,11 @@ func testGroupWritesDetectConflicts(t *testing.T, d *storetest.DB) {
 	expect("update", s.UpdateGroup(ctx, second, "1"), nil)
 	expect("stale update", s.UpdateGroup(ctx, first, "1"), store.ErrGroupChanged)
 	expect("stale delete", s.DeleteGroup(ctx, "shops", "1"), store.ErrGroupChanged)
+	rollout := newRollout("r", "shops", "running", 0)
+	expect("start a rollout", s.CreateRollout(ctx, rollout), nil)
+	expect("delete during a rollout", s.DeleteGroup(ctx, "shops", "2"), store.ErrRolloutRunning)
+	rollout.State = "stopped"
+	_, err := s.SaveRollout(ctx, rollout)
+	expect("stop the rollout", err, nil)
 	expect("delete", s.DeleteGroup(ctx, "shops", "2"), nil)
 }

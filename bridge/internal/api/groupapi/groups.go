@@ -4,6 +4,7 @@ package groupapi
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -119,6 +120,9 @@ func toConnectError(err error) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, group.ErrDefinedInConfig):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
+	case errors.Is(err, store.ErrRolloutRunning):
+		return connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf(`%w; wait for it to finish, or stop it with "fairlead group abort"`, err))
 	case errors.Is(err, group.ErrNoDynamicGroup):
 		return connect.NewError(connect.CodeNotFound, err)
 	}

@@ -143,6 +143,8 @@ func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {
 		Use:     "delete GROUP",
 		Aliases: []string{"rm"},
 		Short:   "Delete a group but keep its member accounts",
+		Long: `Delete a group and the manifests that are stored for drift checks and "fairlead group sync". The
+member accounts and their clusters are not changed. The command fails while a rollout is running.`,
 		Example: `  fairlead group delete eu-shops`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
