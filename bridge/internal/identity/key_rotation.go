@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -56,7 +57,11 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 		}
 		secret, err := key.Decrypt(name, before)
 		if err != nil {
-			lost = append(lost, name)
+			// Do not report rollouts, because they cannot be recreated and expire automatically. Older bridges did not
+			// re-encrypt them, so any earlier rotation may have left some unreadable.
+			if !strings.HasPrefix(name, store.RolloutSecretPrefix) {
+				lost = append(lost, name)
+			}
 			return nil //nolint:nilerr // Lost secrets are reported together at the end.
 		}
 		after, err := key.Encrypt(name, secret)

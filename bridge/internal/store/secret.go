@@ -35,9 +35,9 @@ func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []
 	return stored, err
 }
 
-// ForEachEncryptedValue calls visit for each secret that EncryptedSecrets returns, and for each stored manifest of a
-// group. The names of manifests begin with GroupObjectSecretPrefix. visit may use the store. The first error from visit
-// ends the iteration.
+// ForEachEncryptedValue calls visit for each secret that EncryptedSecrets returns, for each stored manifest of a group
+// (GroupObjectSecretPrefix), and for each encrypted value of a rollout (RolloutSecretPrefix). visit may use the store.
+// The first error from visit ends the iteration.
 func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	secrets, err := s.EncryptedSecrets(ctx)
 	if err != nil {
@@ -48,7 +48,10 @@ func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name strin
 			return err
 		}
 	}
-	return s.eachEncryptedGroupObject(ctx, visit)
+	if err := s.eachEncryptedGroupObject(ctx, visit); err != nil {
+		return err
+	}
+	return s.eachEncryptedRolloutValue(ctx, visit)
 }
 
 // EncryptedSecrets returns the encrypted secrets by name. The result includes the kubeconfigs of dynamic accounts,
@@ -74,6 +77,9 @@ func (s *Store) EncryptedSecrets(ctx context.Context) (map[string][]byte, error)
 
 // ReplaceSecret stores a re-encrypted secret if the stored value still equals previous, and reports whether it did.
 func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error) {
+	if id, ok := strings.CutPrefix(name, RolloutSecretPrefix); ok {
+		return s.replaceRolloutValue(ctx, id, previous, encrypted)
+	}
 	statement := `UPDATE fairlead_secret SET sealed = ? WHERE name = ? AND sealed = ?`
 	key := []any{name}
 	if account, ok := strings.CutPrefix(name, KubeconfigSecretPrefix); ok {

@@ -110,7 +110,7 @@ type journalRecord struct {
 	detail  rolloutDetail
 }
 
-func rolloutEncryptionContext(id string) string { return "group-change/" + id }
+func rolloutEncryptionContext(id string) string { return store.RolloutSecretPrefix + id }
 
 func (g *Groups) encryptJSON(id string, value any) ([]byte, error) {
 	content, err := json.Marshal(value)
