@@ -71,6 +71,8 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 	registry := prometheus.NewRegistry()
 	sessionCfg.GatherMetrics = func() ([]byte, error) { return metrics.EncodeForBridge(registry) }
 	sessionCfg.AssignmentHandler = f
+	var r *fleet.Reloader
+	sessionCfg.Trust.ReloadedCAPin = func() string { return r.CAPin() }
 	s, err := session.New(sessionCfg, served)
 	if err != nil {
 		return nil, err
@@ -78,7 +80,7 @@ func New(cfg *config.Config, o Options) (*Agent, error) {
 	if len(cfg.Accounts)+len(cfg.Refused) == 0 {
 		o.Log.Warn("no accounts are configured in kubernetes.accounts; the agent will connect without any")
 	}
-	r := fleet.NewReloader(cfg, f, fleet.ReloadOptions{
+	r = fleet.NewReloader(cfg, f, fleet.ReloadOptions{
 		ConfigOptions: o.Source,
 		LogLevel:      o.Level,
 		Log:           o.Log,

@@ -167,6 +167,9 @@ func Pins(text string) []string {
 	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
+// AnyPin is what an agent that does not verify bridges reports in place of its pins.
+const AnyPin = "*"
+
 // Pinned returns the CA fingerprint from the list pins that matches a certificate in the chain, or "" if none matches.
 func Pinned(chain []*x509.Certificate, pins string) string {
 	trustedPins := Pins(pins)

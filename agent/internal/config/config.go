@@ -32,7 +32,7 @@ import (
 type Config struct {
 	// Files lists the files that were read, base file first. It is empty if the agent uses the defaults.
 	Files []string
-	// Fingerprint is a hash of the names and contents of Files.
+	// Fingerprint is a hash of the names and contents of Files and of the mounted CA pin.
 	Fingerprint string
 
 	Clouddriver Clouddriver

@@ -86,6 +86,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 	if envTree != nil {
 		trees = append(trees, envTree)
 	}
+	hashPinFile(sum, o)
 	c, missing, err = build(trees, o)
 	if err != nil {
 		return nil, missing, err
@@ -109,7 +110,16 @@ func Fingerprint(o Options) (string, error) {
 		}
 		hashFile(sum, file, content)
 	}
+	hashPinFile(sum, o)
 	return hex.EncodeToString(sum.Sum(nil)), nil
+}
+
+// hashPinFile adds the mounted CA pin to a fingerprint, so that the agent reloads it. The file is optional.
+func hashPinFile(sum io.Writer, o Options) {
+	file := o.Root + filepath.Join(identityDir, pinFileName)
+	if content, err := os.ReadFile(file); err == nil {
+		hashFile(sum, file, content)
+	}
 }
 
 func hashFile(sum io.Writer, file string, content []byte) {

@@ -43,13 +43,14 @@ type Reloader struct {
 	// initialConfig is the configuration that the process started with.
 	initialConfig *config.Config
 	// isConnected reports whether the agent has a session or is still running operations. connectionChanged is set
-	// while the clouddriver section differs from the section in initialConfig.
+	// while the clouddriver section has a change that requires a restart.
 	isConnected       func() bool
 	connectionChanged atomic.Bool
 	reloadCounter     *prometheus.CounterVec
 
 	mu     sync.Mutex
 	status server.ConfigStatus
+	caPin  string
 }
 
 // ReloadOptions configure a Reloader.
@@ -71,6 +72,7 @@ func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader
 		reloadCounter: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_config_reloads_total",
 			Help: "Configuration reloads, by outcome."}, []string{"outcome"}),
 		status: server.ConfigStatus{Files: initial.Files, AppliedAt: time.Now()},
+		caPin:  initial.Clouddriver.TLS.Pin,
 	}
 	r.reloadCounter.WithLabelValues("applied")
 	r.reloadCounter.WithLabelValues("refused")
@@ -139,10 +141,15 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 	if r.logLevel != nil {
 		r.logLevel.Set(cfg.Logging.Level)
 	}
-	r.connectionChanged.Store(!reflect.DeepEqual(r.initialConfig.Clouddriver, cfg.Clouddriver))
+	connectionChanged := needsNewConnection(r.initialConfig, cfg)
+	r.connectionChanged.Store(connectionChanged)
 	needRestart := sectionsRequiringRestart(r.initialConfig, cfg)
 	r.mu.Lock()
 	r.status = server.ConfigStatus{Files: cfg.Files, AppliedAt: time.Now(), SectionsNeedingRestart: needRestart}
+	// If other connection settings have changed too, the new pin may belong to a different bridge.
+	if !connectionChanged {
+		r.caPin = cfg.Clouddriver.TLS.Pin
+	}
 	r.mu.Unlock()
 	if !changed {
 		return
@@ -171,14 +178,33 @@ func (r *Reloader) checkAccidentalRemoval(cfg *config.Config) error {
 	return nil
 }
 
+// needsNewConnection reports whether the clouddriver section has a change that a running agent cannot apply. The agent
+// can replace its CA pins, but cannot start or stop pinning.
+func needsNewConnection(initial, cfg *config.Config) bool {
+	before, after := initial.Clouddriver, cfg.Clouddriver
+	if before.TLS.Pin != "" && after.TLS.Pin != "" {
+		after.TLS.Pin = before.TLS.Pin
+	}
+	return !reflect.DeepEqual(before, after)
+}
+
+// CAPin returns the CA pins that the agent's next connection uses.
+func (r *Reloader) CAPin() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.caPin
+}
+
 // sectionsRequiringRestart returns the changed sections that are read only at startup.
 func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 	var list []string
+	if needsNewConnection(initial, cfg) {
+		list = append(list, "clouddriver")
+	}
 	for _, section := range []struct {
 		name      string
 		was, will any
 	}{
-		{"clouddriver", initial.Clouddriver, cfg.Clouddriver},
 		{"kubernetes.reconnectTimeoutMs", initial.Kubernetes.Reconnect, cfg.Kubernetes.Reconnect},
 		{"server", initial.Server, cfg.Server},
 		{"prometheus", initial.Prometheus, cfg.Prometheus},

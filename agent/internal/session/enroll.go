@@ -231,16 +231,15 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
 	// Verify only the pin and not the host name, because any of several bridges may have sent the challenge.
-	now := s.cfg.Trust.now()
-	if err := proof.VerifyPinned(chain, s.cfg.Trust.CAPin, "", now); err != nil {
+	now, pin := s.cfg.Trust.now(), s.cfg.Trust.pin()
+	if err := proof.VerifyPinned(chain, pin, "", now); err != nil {
 		return explainClockSkew(err, chain[0], now)
 	}
 	if err := proof.Verify(chain[0], proof.Challenge(creds.nonce, c.GetNonce(), c.GetSession()),
 		c.GetSignature()); err != nil {
 		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
-	response := proof.ChallengeResponse(creds.nonce, c.GetNonce(), c.GetSession(),
-		proof.Pinned(chain, s.cfg.Trust.CAPin))
+	response := proof.ChallengeResponse(creds.nonce, c.GetNonce(), c.GetSession(), proof.Pinned(chain, pin))
 	signature, err := proof.Sign(creds.certificate.PrivateKey, response)
 	if err != nil {
 		return err

@@ -46,6 +46,7 @@ func (c *connection) handleWelcome(w *linkv1.Welcome) {
 
 func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 	s := c.session
+	reporter := trustReporter{trust: s.cfg.Trust, plaintext: s.cfg.Plaintext}
 	for {
 		// Call isClosing before nextFrame. Once isClosing returns true, the state machine has queued its final frames,
 		// so nextFrame cannot miss any of them.
@@ -64,6 +65,7 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 				return
 			}
 		}
+		reporter.addPins(frame)
 		if err := stream.Send(frame); err != nil {
 			c.handleSendError(err)
 			return

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -21,6 +22,9 @@ type TLSTrust struct {
 	// proof.Pins). If CAPin is set, only chains that end in a pinned key are trusted, regardless of the system trust
 	// store.
 	CAPin string
+	// ReloadedCAPin returns the value that replaces CAPin after a configuration reload, or "" if there is none. It may
+	// be nil.
+	ReloadedCAPin func() string
 	// CAFile holds PEM certificates that replace the system trust store. It is ignored if CAPin is set, unless
 	// ProxyTerminatesTLS is also set.
 	CAFile string
@@ -38,6 +42,14 @@ func (t TLSTrust) now() time.Time {
 		return time.Now()
 	}
 	return t.Now()
+}
+
+// pin returns the pins with which the next connection verifies the bridge.
+func (t TLSTrust) pin() string {
+	if t.ReloadedCAPin == nil {
+		return t.CAPin
+	}
+	return cmp.Or(t.ReloadedCAPin(), t.CAPin)
 }
 
 // ErrPinMismatch is returned when a bridge's CA does not match the pin.
@@ -89,7 +101,7 @@ func (t TLSTrust) verifier(name string) (func(chain []*x509.Certificate, now tim
 		}
 		if !t.ProxyTerminatesTLS {
 			return func(chain []*x509.Certificate, now time.Time) error {
-				return proof.VerifyPinned(chain, t.CAPin, name, now)
+				return proof.VerifyPinned(chain, t.pin(), name, now)
 			}, nil
 		}
 	} else if t.ProxyTerminatesTLS {

@@ -18,22 +18,26 @@ import (
 // stepEchoBridge returns the requested rotation step as the CA pin.
 type stepEchoBridge struct {
 	adminv1connect.UnimplementedAdminServiceHandler
+	// progress is nil for an older bridge.
+	progress *adminv1.RotationProgress
 }
 
-func (stepEchoBridge) ReplaceAuthority(
+func (b stepEchoBridge) ReplaceAuthority(
 	_ context.Context, r *connect.Request[adminv1.ReplaceAuthorityRequest],
 ) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
-	return connect.NewResponse(&adminv1.ReplaceAuthorityResponse{Pin: "step=" + r.Msg.GetStep() + ";"}), nil
+	return connect.NewResponse(&adminv1.ReplaceAuthorityResponse{
+		Pin: "step=" + r.Msg.GetStep() + ";", Progress: b.progress,
+	}), nil
 }
 
 func TestCA_NewAndReleasedNamesRunTheSameStep(t *testing.T) {
-	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{})
+	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{progress: &adminv1.RotationProgress{}})
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	flags := " --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
 	for name, step := range map[string]string{
 		"show": "", "generate": "prepare", "activate": "replace", "retire": "finish",
-		"prepare": "prepare", "replace": "replace", "finish": "finish",
+		"prepare": "prepare", "replace": "replace", "finish": "finish", "rollback": "rollback",
 	} {
 		if out, code := runCLI(t, "ca "+name+flags); code != 0 || !strings.Contains(out, "step="+step+";") {
 			t.Errorf("fairlead ca %s: exit code %d, want step %q in\n%s", name, code, step, out)
@@ -49,7 +53,16 @@ func TestCA_HelpOmitsReleasedNames(t *testing.T) {
 		}
 	}
 	slices.Sort(listed)
-	if want := []string{"activate", "generate", "retire", "show"}; !slices.Equal(listed, want) {
+	if want := []string{"activate", "generate", "retire", "rollback", "show"}; !slices.Equal(listed, want) {
 		t.Errorf("help lists %v, want %v", listed, want)
 	}
+}
+
+func TestCAActivate_RequiresConsentOnAnOlderBridge(t *testing.T) {
+	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	command := "ca activate --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
+	expectOutput(t, command, cmdutil.ExitFailed, "too old to check its agents", "--allow-unverified")
+	expectOutput(t, command+" --allow-unverified", 0, "step=replace;", "cannot reconnect until you add it")
 }

@@ -2,7 +2,6 @@ package identity
 
 import (
 	"bytes"
-	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -19,6 +18,7 @@ import (
 
 // A CA rotation has three steps. First, the next CA is generated and trusted, so that agents can be given its pin in
 // addition to the current pin. Second, bridges start signing with the next CA. Third, the previous CA is removed.
+// Until then its key is kept, so that the second step can be rolled back.
 //
 // All CAs are stored in one encrypted PEM bundle. The active CA comes first, because older bridges that do not support
 // rotation read only the first CA.
@@ -33,17 +33,21 @@ const (
 	StepFinish  RotationStep = "finish"
 )
 
+// StepRollback undoes StepReplace.
+const StepRollback RotationStep = "rollback"
+
 const (
 	pemStateHeader, pemSinceHeader = "Fairlead-State", "Fairlead-Since"
 	caStateNext, caStatePrevious   = "next", "former"
-	// caPropagationDelay is the time within which all bridges load a change to the CA.
-	caPropagationDelay = 30 * time.Second
 )
+
+// CAPropagationDelay is the time within which all bridges load a change to the CA.
+const CAPropagationDelay = 30 * time.Second
 
 // inactiveCA is a next or previous CA, which is trusted but does not sign.
 type inactiveCA struct {
 	certificate *x509.Certificate
-	// key is nil for a previous CA.
+	// key is nil for a previous CA that cannot be activated again. Older bridges discard the keys of previous CAs.
 	key   *ecdsa.PrivateKey
 	state string
 	// stateChangedAt is when the CA entered its state.
@@ -67,10 +71,8 @@ func (a *Authority) pinsInState(state string) (pins []string) {
 
 // NextPEM returns the certificate of the next CA, or nil if there is none.
 func (a *Authority) NextPEM() []byte {
-	for _, r := range a.inactiveCAs {
-		if r.state == caStateNext {
-			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.certificate.Raw})
-		}
+	if next := a.nextCA(); next != nil {
+		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: next.certificate.Raw})
 	}
 	return nil
 }
@@ -86,7 +88,10 @@ func (a *Authority) trustedCertificates() []*x509.Certificate {
 
 // Equal reports whether a and other have the same CAs in the same states.
 func (a *Authority) Equal(other *Authority) bool {
-	same := func(r, s inactiveCA) bool { return r.state == s.state && r.certificate.Equal(s.certificate) }
+	same := func(r, s inactiveCA) bool {
+		return r.state == s.state && r.certificate.Equal(s.certificate) && (r.key == nil) == (s.key == nil) &&
+			r.stateChangedAt.Unix() == s.stateChangedAt.Unix()
+	}
 	return a.certificate.Equal(other.certificate) && slices.EqualFunc(a.inactiveCAs, other.inactiveCAs, same)
 }
 
@@ -112,10 +117,11 @@ func parseAuthority(text []byte) (*Authority, error) {
 			r.stateChangedAt = time.Unix(seconds, 0)
 			r.certificate, err = x509.ParseCertificate(block.Bytes)
 		}
-		if err == nil && state == caStateNext {
-			if block, rest = pem.Decode(rest); block != nil {
-				r.key, err = parseSigningKey(block.Bytes)
-			}
+		if key, _ := pem.Decode(rest); err == nil && key != nil && key.Type == "PRIVATE KEY" {
+			r.key, err = parseSigningKey(key.Bytes)
+		}
+		if err == nil && state == caStateNext && r.key == nil {
+			err = errors.New("the private key is missing")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot load CA (%s) from the database: %w", state, err)
@@ -167,63 +173,6 @@ func (a *Authority) encode() ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// applyRotationStep returns the authority that results from a rotation step. It returns ErrCARotationBlocked if a
-// precondition is not met.
-func (a *Authority) applyRotationStep(step RotationStep, now time.Time) (*Authority, error) {
-	next := &Authority{certificate: a.certificate, key: a.key}
-	var pending *inactiveCA
-	for i, r := range a.inactiveCAs {
-		if r.state == caStateNext {
-			pending = &a.inactiveCAs[i]
-		}
-	}
-	switch step {
-	case StepPrepare:
-		if pending != nil {
-			return a, nil
-		}
-		created, err := newAuthority(now)
-		if err != nil {
-			return nil, err
-		}
-		next.inactiveCAs = append(append(next.inactiveCAs, a.inactiveCAs...), inactiveCA{created.certificate,
-			created.key, caStateNext, now})
-		return next, nil
-	case StepReplace:
-		switch {
-		case pending == nil:
-			return nil, fmt.Errorf(`%w: there is no next CA; run "fairlead ca generate" and give the new pin to every agent`, ErrCARotationBlocked)
-		case now.Sub(pending.stateChangedAt) < caPropagationDelay:
-			return nil, fmt.Errorf(
-				"%w: some bridges may not have loaded the next CA; make sure that every agent has the new pin, and try again in 30 seconds", ErrCARotationBlocked)
-		}
-		next.certificate, next.key = pending.certificate, pending.key
-		next.inactiveCAs = []inactiveCA{{certificate: a.certificate, state: caStatePrevious, stateChangedAt: now}}
-		for _, r := range a.inactiveCAs {
-			if r.state == caStatePrevious {
-				next.inactiveCAs = append(next.inactiveCAs, r)
-			}
-		}
-		return next, nil
-	case StepFinish:
-		if pending != nil && len(a.PreviousPins()) == 0 {
-			return nil, fmt.Errorf(`%w: the next CA is not active; run "fairlead ca activate" first`,
-				ErrCARotationBlocked)
-		}
-		for _, r := range a.inactiveCAs {
-			if r.state == caStateNext {
-				next.inactiveCAs = append(next.inactiveCAs, r)
-			} else if remaining := agentCertificateTTL - now.Sub(r.stateChangedAt); remaining > 0 {
-				return nil, fmt.Errorf(
-					"%w: agent certificates from the previous CA may be valid for another %s; try again after that time (agents renew their certificates automatically)",
-					ErrCARotationBlocked, remaining.Round(time.Minute))
-			}
-		}
-		return next, nil
-	}
-	return nil, fmt.Errorf("invalid step %q: must be one of %s, %s, %s", step, StepPrepare, StepReplace, StepFinish)
-}
-
 // ActivatedAt returns when the active CA replaced a previous CA that is still trusted. It returns the zero time if
 // there is no such CA.
 func (a *Authority) ActivatedAt() (latest time.Time) {
@@ -235,37 +184,51 @@ func (a *Authority) ActivatedAt() (latest time.Time) {
 	return latest
 }
 
-// RotateAuthority performs one step of a CA rotation, stores the result and returns it. Repeating a step is safe.
-func RotateAuthority(ctx context.Context, secrets interface {
-	SecretStore
-	ReplaceSecret(ctx context.Context, name string, before, ciphertext []byte) (done bool, err error)
-}, key *Keyring, step RotationStep, now time.Time) (*Authority, error) {
-	before, found, err := secrets.EncryptedSecret(ctx, authoritySecretName)
-	if err != nil || !found {
-		return nil, errors.Join(err, ErrUnavailable)
+// nextCA returns the next CA, or nil if there is none.
+func (a *Authority) nextCA() *inactiveCA {
+	if i := slices.IndexFunc(a.inactiveCAs, func(r inactiveCA) bool { return r.state == caStateNext }); i >= 0 {
+		return &a.inactiveCAs[i]
 	}
-	text, err := key.Decrypt(authoritySecretName, before)
-	if err != nil {
-		return nil, err
+	return nil
+}
+
+// rollbackCA returns the most recent previous CA that still has its key, or nil if there is none. Previous CAs are
+// stored newest first.
+func (a *Authority) rollbackCA() *inactiveCA {
+	canActivate := func(r inactiveCA) bool { return r.state == caStatePrevious && r.key != nil }
+	if i := slices.IndexFunc(a.inactiveCAs, canActivate); i >= 0 {
+		return &a.inactiveCAs[i]
 	}
-	current, err := parseAuthority(text)
-	if err != nil {
-		return nil, err
+	return nil
+}
+
+// RollbackPin returns the pin of the CA that StepRollback would activate, or "" if a rollback is not possible.
+func (a *Authority) RollbackPin() string {
+	if r := a.rollbackCA(); r != nil {
+		return proof.Pin(r.certificate)
 	}
-	next, err := current.applyRotationStep(step, now)
-	if err != nil || next == current {
-		return next, err
+	return ""
+}
+
+// StandbyCertificates returns the CAs that a rotation step can activate. A client that is set up during a rotation must
+// trust them in addition to the active CA.
+func (a *Authority) StandbyCertificates() (list []*x509.Certificate) {
+	for _, r := range []*inactiveCA{a.nextCA(), a.rollbackCA()} {
+		if r != nil {
+			list = append(list, r.certificate)
+		}
 	}
-	if text, err = next.encode(); err != nil {
-		return nil, err
+	return list
+}
+
+// PendingStep returns the step that continues the current rotation, and the earliest time of that step. The step is
+// empty if no rotation is in progress.
+func (a *Authority) PendingStep() (step RotationStep, notBefore time.Time) {
+	if next := a.nextCA(); next != nil {
+		return StepReplace, next.stateChangedAt.Add(CAPropagationDelay)
 	}
-	ciphertext, err := key.Encrypt(authoritySecretName, text)
-	if err != nil {
-		return nil, err
+	if len(a.PreviousPins()) > 0 {
+		return StepFinish, a.ActivatedAt().Add(agentCertificateTTL)
 	}
-	done, err := secrets.ReplaceSecret(ctx, authoritySecretName, before, ciphertext)
-	if err == nil && !done {
-		err = fmt.Errorf("%w: the CA was modified concurrently; try again", ErrCARotationBlocked)
-	}
-	return next, err
+	return "", time.Time{}
 }

@@ -40,6 +40,8 @@ func (d memorySecretStore) ReplaceSecret(_ context.Context, name string, before,
 	return true, nil
 }
 
+func acceptAnyClients(*Authority) error { return nil }
+
 func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	if err := CreateKeyFile(file); err != nil {
@@ -58,7 +60,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	step := func(step RotationStep, after time.Duration) *Authority {
 		t.Helper()
 		now = now.Add(after)
-		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); err != nil {
+		if _, err := RotateAuthority(t.Context(), secrets, key, step, now, acceptAnyClients); err != nil {
 			t.Fatalf("%s: %v", step, err)
 		}
 		// Load the CA as any other bridge would.
@@ -70,7 +72,8 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	}
 	expectBlocked := func(step RotationStep) {
 		t.Helper()
-		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); !errors.Is(err, ErrRotationBlocked) {
+		if _, err := RotateAuthority(t.Context(), secrets, key, step, now, acceptAnyClients); !errors.Is(err,
+			ErrRotationBlocked) {
 			t.Errorf("%s: %v", step, err)
 		}
 	}
@@ -120,9 +123,6 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	if pair, err := tls.X509KeyPair(text, text); err != nil || proof.Pin(pair.Leaf) != replaced.Pin() {
 		t.Errorf("an older bridge reads %v, %v", pair.Leaf, err)
 	}
-	if bytes.Count(text, []byte("PRIVATE KEY")) != 2 { // One BEGIN line and one END line.
-		t.Error("the key of the previous CA is still stored")
-	}
 	now = now.Add(time.Hour)
 	expectBlocked(StepFinish)
 	finished := step(StepFinish, agentCertificateTTL)
@@ -132,6 +132,11 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	if _, err := finished.verifyClientCertificate(agent, agentURIHost, now); !errors.Is(err, errNotIssuedByBuiltinCA) ||
 		len(finished.PreviousPins()) > 0 {
 		t.Errorf("the previous CA is still trusted: %v", err)
+	}
+	expectBlocked(StepRollback)
+	if text, err = key.Decrypt(authoritySecretName, secrets[authoritySecretName]); err != nil ||
+		bytes.Count(text, []byte("BEGIN PRIVATE KEY")) != 1 {
+		t.Errorf("the key of the previous CA is still stored (error: %v)", err)
 	}
 }
 

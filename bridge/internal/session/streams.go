@@ -25,6 +25,10 @@ func (sess *session) readLoop() {
 			sess.service.metrics.loopBusyTime.reader.Since(start)
 			continue
 		}
+		if heartbeat := frame.GetHeartbeat(); heartbeat.GetAgent() != nil {
+			sess.service.cfg.Directory.SetTrustedPins(sess.id, heartbeat.GetAgent().GetTrustedPins())
+			heartbeat.Agent = nil // The reply does not repeat the pins.
+		}
 		if frame.GetHeartbeat() != nil && sess.tryBatchHeartbeat(frame) {
 			sess.service.metrics.loopBusyTime.reader.Since(start)
 			continue

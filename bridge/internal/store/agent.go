@@ -89,8 +89,24 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 	return list, nil
 }
 
-// ConnectedAgentsDigest returns a checksum that changes whenever the result of ConnectedAgents changes. The database
-// computes it, so one row is transferred instead of thousands.
+// DeclaringAgents returns the name of the agent that last declared each account. It omits accounts that are being
+// removed. The query scans the table.
+func (s *Store) DeclaringAgents(ctx context.Context) (map[string]string, error) {
+	agentsByAccount := map[string]string{}
+	err := s.eachRow(ctx, `SELECT name, agent FROM fairlead_account WHERE NOT removing`, nil, func(rows *sql.Rows) error {
+		var account, agent string
+		err := rows.Scan(&account, &agent)
+		agentsByAccount[account] = agent
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the agents of accounts: %w", err)
+	}
+	return agentsByAccount, nil
+}
+
+// ConnectedAgentsDigest returns a checksum that changes whenever the result of ConnectedAgents changes, except for
+// Agent.DescriptionJSON. The database computes it, so one row is transferred instead of thousands.
 func (s *Store) ConnectedAgentsDigest(ctx context.Context) (digest string, err error) {
 	err = s.db.QueryRowContext(ctx, `SELECT CONCAT_WS(' ', a.n, a.total, s.n, s.total) FROM
  (SELECT COUNT(*) n, SUM(CRC32(CONCAT_WS(' ', session, bridge, closing))) total FROM fairlead_agent) a,
@@ -161,7 +177,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 		if _, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place,
  version, capability, dynamic, patterns, described, since, closing) VALUES `+
 			strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, TRUE, ?, ?, `+nowExpression+`, FALSE)`, len(part))[2:]+
-			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge)`, args...); err != nil {
+			` ON DUPLICATE KEY UPDATE bridge = VALUES(bridge), described = VALUES(described)`, args...); err != nil {
 			return fmt.Errorf("cannot store agents: %w", err)
 		}
 	}

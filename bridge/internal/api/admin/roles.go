@@ -198,6 +198,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 	case *adminv1.ReplaceAuthorityRequest:
 		return &AccessDecision{
 			Action:             "authority." + cmp.Or(m.GetStep(), "show"),
+			Detail:             fmt.Sprintf("allow-unverified=%t force=%t", m.GetAllowUnverified(), m.GetForce()),
 			Allowed:            caller.IsOperator(),
 			RequiredPermission: OperatorRequiredMessage,
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -27,10 +28,13 @@ type TrustManager interface {
 	// RotateKey re-encrypts all secrets with the newest key.
 	RotateKey(ctx context.Context) (id string, encrypted int, err error)
 	// RotateAuthority runs one step of a CA rotation. With an empty step, it only returns the current state.
-	RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error)
-	// IssuePluginCertificate signs a plugin's certificate request, and also returns the CA that the plugin must trust.
+	RotateAuthority(ctx context.Context, step identity.RotationStep, overrides trust.Overrides) (*identity.Authority,
+		error)
+	// Clients returns the readiness of agents and plugins for a rotation step.
+	Clients(ctx context.Context, a *identity.Authority, step identity.RotationStep) ([]trust.Client, error)
+	// IssuePluginCertificate signs a plugin's certificate request, and also returns the CAs that the plugin must trust.
 	IssuePluginCertificate(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
-		certificate, ca []byte, err error)
+		certificate []byte, cas [][]byte, err error)
 }
 
 // IdentitiesHandler serves the admin API procedures for tokens, certificates and keys.
@@ -127,7 +131,7 @@ func (i *IdentitiesHandler) IssuePluginCertificate(
 	if ttl > math.MaxInt64/uint64(time.Second) {
 		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too large", ttl))
 	}
-	id, certificate, ca, err := i.Trust.IssuePluginCertificate(ctx, r.Msg.GetCsr(), time.Duration(ttl)*time.Second,
+	id, certificate, cas, err := i.Trust.IssuePluginCertificate(ctx, r.Msg.GetCsr(), time.Duration(ttl)*time.Second,
 		r.Msg.GetDescription())
 	if errors.Is(err, identity.ErrUnauthenticated) {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
@@ -135,29 +139,8 @@ func (i *IdentitiesHandler) IssuePluginCertificate(
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	return connect.NewResponse(&adminv1.IssuePluginCertificateResponse{Id: id, Certificate: certificate, Ca: ca}), nil
-}
-
-// ReplaceAuthority runs one step of a CA rotation and returns the CA pins.
-func (i *IdentitiesHandler) ReplaceAuthority(ctx context.Context,
-	r *connect.Request[adminv1.ReplaceAuthorityRequest]) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
-	step := identity.RotationStep(r.Msg.GetStep())
-	if step != "" && step != identity.StepPrepare && step != identity.StepReplace && step != identity.StepFinish {
-		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("step: invalid value %q: must be one of prepare, replace, finish", step))
-	}
-	authority, err := i.Trust.RotateAuthority(ctx, step)
-	switch {
-	case errors.Is(err, identity.ErrRotationBlocked):
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
-	case err != nil:
-		return nil, respond.Unavailable(err)
-	}
-	return connect.NewResponse(&adminv1.ReplaceAuthorityResponse{
-		Pin:             authority.Pin(),
-		NextPin:         authority.NextPin(),
-		NextCertificate: string(authority.NextPEM()),
-		FormerPins:      authority.PreviousPins(),
+	return connect.NewResponse(&adminv1.IssuePluginCertificateResponse{
+		Id: id, Certificate: certificate, Ca: cas[0], OtherCas: cas[1:],
 	}), nil
 }
 

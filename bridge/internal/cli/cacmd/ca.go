@@ -2,16 +2,22 @@
 package cacmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
+
+// stepCommand describes the command for one step of a rotation.
+type stepCommand struct {
+	// step is the name of the step in the admin API.
+	step, name, short, long, example string
+	show                             func(io.Writer, *adminv1.ReplaceAuthorityResponse)
+}
 
 // NewCommand returns the "ca" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -19,55 +25,70 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "ca",
 		Short: "Show or rotate the bridge certificate authority (CA)",
 		Long: `Show or rotate the CA that the bridges generate automatically. Rotation causes no downtime and has
-three steps: generate, activate, and retire.
+three steps: generate, activate, and retire. Until the last step, you can roll back.
 
 If agents.tls.certFile is set, you manage the CA yourself. See docs/identity.md.`,
 	}
-	for _, step := range []struct {
-		// step is the name of the rotation step in the admin API. It is also registered as a hidden command, because
-		// earlier releases used it as the command name.
-		step, name, short, example string
-		show                       func(io.Writer, *adminv1.ReplaceAuthorityResponse)
-	}{
-		{"", "show", "Show the active, next, and previous CAs", "Show the pins of all trusted CAs", printCAs},
-		{"prepare", "generate", "Generate the next CA", "Start a rotation and print the pins for agents", printGenerateResult},
-		{"replace", "activate", "Activate the next CA", "Switch CAs after every agent has both pins", printActivateResult},
-		{"finish", "retire", "Stop trusting previous CAs", "Finish the rotation a day after activation", printRetireResult},
+	for _, s := range []stepCommand{
+		{"", "show", "Show the CAs and the progress of a rotation", "",
+			"Show the pins, and the agents that are not ready for the next step", printCAs},
+		{"prepare", "generate", "Generate the next CA", "",
+			"Start a rotation and print the pins for agents", printGenerateResult},
+		{"replace", "activate", "Activate the next CA", activateHelp,
+			"Switch CAs after every agent has both pins", printActivateResult},
+		{"rollback", "rollback", "Activate the previous CA again", rollbackHelp,
+			"Let agents that do not have the new pin reconnect", printRollbackResult},
+		{"finish", "retire", "Stop trusting previous CAs", retireHelp,
+			"Finish the rotation a day after activation", printRetireResult},
 	} {
-		run := func(c *cobra.Command, _ []string) error {
-			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReplaceAuthority,
-				&adminv1.ReplaceAuthorityRequest{Step: step.step})
-			if err != nil {
-				return err
-			}
-			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { step.show(w, response) })
-		}
-		example := fmt.Sprintf("  # %s\n  fairlead ca %s", step.example, step.name)
-		var long string
-		if step.name == "activate" {
-			long = activateHelp
-		}
-		c.AddCommand(&cobra.Command{
-			Use: step.name, Short: step.short, Long: long, Example: example, Args: cmdutil.RangeArgs(0, 0), RunE: run,
-		})
-		if step.step != "" {
-			c.AddCommand(&cobra.Command{
-				Use: step.step, Short: step.short, Example: example, Args: cmdutil.RangeArgs(0, 0), RunE: run,
-				Hidden: true,
-			})
+		c.AddCommand(s.newCommand(o, s.name))
+		if s.step != "" && s.step != s.name { // Earlier releases used the step as the command name.
+			released := s.newCommand(o, s.step)
+			released.Hidden = true
+			c.AddCommand(released)
 		}
 	}
 	return c
 }
 
-func printCAs(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	output.PrintRow(w, "Active CA", m.GetPin())
-	if m.GetNextPin() != "" {
-		output.PrintRow(w, "Next CA", m.GetNextPin())
+func (s stepCommand) newCommand(o *cmdutil.Options, name string) *cobra.Command {
+	request := &adminv1.ReplaceAuthorityRequest{Step: s.step}
+	c := &cobra.Command{
+		Use: name, Short: s.short, Long: s.long, Args: cmdutil.RangeArgs(0, 0),
+		Example: fmt.Sprintf("  # %s\n  fairlead ca %s", s.example, s.name),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := requireCheckingBridge(o, c, request); err != nil {
+				return err
+			}
+			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReplaceAuthority, request)
+			if err != nil {
+				return err
+			}
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { s.show(w, response) })
+		},
 	}
-	if previous := m.GetFormerPins(); len(previous) > 0 {
-		output.PrintRow(w, "Previous CA (still trusted)", strings.Join(previous, " "))
+	if s.step == "replace" || s.step == "finish" {
+		c.Flags().BoolVar(&request.AllowUnverified, "allow-unverified", false,
+			"proceed although the CAs of some agents or plugins are unknown")
 	}
+	if s.step != "" && s.step != "prepare" {
+		c.Flags().BoolVar(&request.Force, "force", false, "proceed even if agents or plugins are locked out")
+	}
+	return c
+}
+
+// requireCheckingBridge returns an error if an older bridge would activate the next CA without the user's consent. Such
+// a bridge checks no agent, and discards the key that a rollback needs.
+func requireCheckingBridge(o *cmdutil.Options, c *cobra.Command, request *adminv1.ReplaceAuthorityRequest) error {
+	if request.GetStep() != "replace" || request.GetAllowUnverified() || request.GetForce() {
+		return nil
+	}
+	current, err := cmdutil.Call(o, c, cmdutil.AdminClient.ReplaceAuthority, &adminv1.ReplaceAuthorityRequest{})
+	if err == nil && current.GetProgress() == nil {
+		err = errors.New("this bridge is too old to check its agents or to roll back, so nothing was changed; " +
+			"upgrade the bridges, or add --allow-unverified if every agent has the new pin")
+	}
+	return err
 }
 
 func printGenerateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
@@ -78,12 +99,37 @@ func printGenerateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 
 const activateHelp = `Activate the next CA on all bridges.
 
-First, configure every agent with the pins of both CAs. The bridges cannot check this, and an agent
-without the new pin is locked out when it reconnects.`
+First, configure every agent with the pins of both CAs. The command changes nothing and lists the
+agents that would be locked out, unless you add --force.
+
+The bridges cannot check disconnected agents, agents of release 0.2.0 or earlier, or plugins that
+connect over the network. After you have checked them yourself, add --allow-unverified.
+
+To undo the activation, run "fairlead ca rollback".`
+
+const rollbackHelp = `Undo "fairlead ca activate". This is possible until you run "fairlead ca retire".
+
+Agents that are locked out reconnect automatically. The CA that was active becomes the next CA
+again, so its certificates stay valid. The command fails if a connected agent no longer has the
+previous pin, unless you add --force.`
+
+const retireHelp = `Stop trusting previous CAs and delete their keys. You cannot roll back afterward.
+
+The command fails for a day after the activation, and while an agent or a plugin may depend on a
+previous CA. To see which ones do, run "fairlead ca show".`
 
 func printActivateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 	fmt.Fprintf(w, "The bridges now use CA %s. Wait one day, then run: fairlead ca retire\n", m.GetPin())
-	fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
+	if m.GetRollbackPin() != "" {
+		fmt.Fprintln(w, "If agents cannot reconnect, run: fairlead ca rollback")
+	} else {
+		fmt.Fprintln(w, "An agent that does not have this pin cannot reconnect until you add it.")
+	}
+}
+
+func printRollbackResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	fmt.Fprintf(w, "The bridges use CA %s again.\nTo continue the rotation, configure both pins on every agent:\n  %s\n"+
+		"Then run: fairlead ca activate\n", m.GetPin(), caPinsForAgents(m))
 }
 
 func printRetireResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {

@@ -136,8 +136,12 @@ func issueCertificate(c *cobra.Command, o *cmdutil.Options, ttl time.Duration, d
 		return nil, "", err
 	}
 	encodePEM := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
+	cas := encodePEM("CERTIFICATE", response.Msg.GetCa())
+	for _, other := range response.Msg.GetOtherCas() {
+		cas = append(cas, encodePEM("CERTIFICATE", other)...)
+	}
 	return tlsFiles{
-		{"ca.crt", encodePEM("CERTIFICATE", response.Msg.GetCa())}, {"tls.key", encodePEM("PRIVATE KEY", private)},
+		{"ca.crt", cas}, {"tls.key", encodePEM("PRIVATE KEY", private)},
 		{"tls.crt", encodePEM("CERTIFICATE", response.Msg.GetCertificate())},
 	}, response.Msg.GetId(), nil
 }

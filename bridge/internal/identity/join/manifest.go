@@ -9,7 +9,7 @@ import (
 
 // tokenIDAnnotation is a pod annotation that holds the enrollment token's ID, which is not secret. Every "fairlead
 // agent join" creates a new token, so the annotation changes and the pods restart. The restart is needed because the
-// agent does not reload the bridge's address and CA pin.
+// agent does not reload the bridge's address.
 const tokenIDAnnotation = "fairlead.io/token-id"
 
 // manifestHeaderFormat is the comment at the top of a manifest. Its arguments are the namespace and the agent's label

@@ -12,9 +12,9 @@ import (
 
 // RotateAuthority performs one step of a CA rotation. With an empty step, it only returns the current state. Other
 // bridges load the change in Run.
-func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error) {
-	current := t.authority.Load()
-	if current == nil {
+func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationStep,
+	overrides Overrides) (*identity.Authority, error) {
+	if !t.HasAuthority() {
 		return nil, fmt.Errorf("%w: the bridge is still starting", identity.ErrUnavailable)
 	}
 	if step == "" {
@@ -24,12 +24,16 @@ func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationSte
 		}
 		return t.authority.Load(), nil
 	}
-	if step == identity.StepFinish {
-		if err := t.checkPluginCertificates(ctx, current.ActivatedAt()); err != nil {
-			return nil, err
+	next, err := identity.RotateAuthority(ctx, t.store, t.keyring, step, time.Now(), func(a *identity.Authority) error {
+		if step == identity.StepPrepare {
+			return nil
 		}
-	}
-	next, err := identity.RotateAuthority(ctx, t.store, t.keyring, step, time.Now())
+		clients, err := t.Clients(ctx, a, step)
+		if err != nil {
+			return err
+		}
+		return checkClients(clients, step, t.newStepTarget(a, step).pin, overrides)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -37,24 +41,6 @@ func (t *Manager) RotateAuthority(ctx context.Context, step identity.RotationSte
 		"former", next.PreviousPins())
 	t.updateAuthority(next)
 	return next, nil
-}
-
-// checkPluginCertificates returns an error while a plugin may still use a certificate from the previous CA. Plugin
-// certificates last a year by default and are not renewed automatically.
-func (t *Manager) checkPluginCertificates(ctx context.Context, activatedAt time.Time) error {
-	tokens, err := t.store.Tokens(ctx)
-	if err != nil {
-		return err
-	}
-	for _, t := range tokens {
-		ended := t.RevokedAt != 0 || t.ExpiresAt != 0 && t.RemainingMillis <= 0
-		if identity.IsPluginRole(t.Role) && !ended && time.UnixMilli(t.CreatedAt).Before(activatedAt) {
-			return fmt.Errorf("%w: plugin certificate %s (%s) was issued by the previous CA; "+
-				`create a new certificate with "fairlead plugin certificate", then run "fairlead token revoke %s"`,
-				identity.ErrCARotationBlocked, t.ID, t.Description, t.ID)
-		}
-	}
-	return nil
 }
 
 // updateAuthority switches new connections to authority, unless it equals the current CA.

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 const (
@@ -27,6 +29,24 @@ func (t *Manager) exchangeKeyIDs(ctx context.Context) error {
 		t.keyring.SelectNewestCommonKey(keyIDsByBridge)
 	}
 	return err
+}
+
+// RotateKey re-encrypts all stored secrets with the newest key.
+func (t *Manager) RotateKey(ctx context.Context) (id string, reencrypted int, err error) {
+	if id, reencrypted, err = identity.RotateKey(ctx, t.store, t.keyring); err != nil {
+		return id, reencrypted, err
+	}
+	keyIDsByBridge, err := t.store.EncryptionKeyIDs(ctx)
+	if err != nil || len(keyIDsByBridge) <= 1 || len(t.keyring.KeyIDs()) == 1 {
+		return id, reencrypted, err
+	}
+	// Other bridges encrypt with the previous key until their next exchangeKeyIDs. Wait for that, and then re-encrypt
+	// what they have written in the meantime, so that the previous key can be dropped as soon as RotateKey succeeds.
+	if err := backoff.Sleep(ctx, keySyncInterval+keySyncInterval/5); err != nil {
+		return id, reencrypted, err
+	}
+	id, late, err := identity.RotateKey(ctx, t.store, t.keyring)
+	return id, reencrypted + late, err
 }
 
 // Run keeps the encryption keys and the CA in sync with other bridges, and prunes old audit log entries and tokens,

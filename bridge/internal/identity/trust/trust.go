@@ -189,11 +189,14 @@ func (t *Manager) PluginCertificate() (*tls.Certificate, error) {
 	return nil, errors.New("the bridge is still starting and has no certificate yet")
 }
 
-// IssuePluginCertificate issues a client certificate for a plugin. It also returns the CA certificate that the plugin
-// must
-// trust.
+// IssuePluginCertificate issues a client certificate for a plugin. It also returns the CA certificates that the plugin
+// must trust, starting with the CA that is in use.
 func (t *Manager) IssuePluginCertificate(ctx context.Context, csr []byte, ttl time.Duration,
-	description string) (id string, certificate, ca []byte, err error) {
+	description string) (id string, certificate []byte, cas [][]byte, err error) {
+	// Reload first, because a rotation assumes that the active CA has issued every certificate since its activation.
+	if err := t.reloadAuthority(ctx); err != nil {
+		return "", nil, nil, fmt.Errorf("%w: %w", identity.ErrUnavailable, err)
+	}
 	issued, err := t.pluginAuthenticator.IssueCertificate(ctx, csr, ttl, description)
 	if err != nil {
 		return "", nil, nil, err
@@ -207,7 +210,13 @@ func (t *Manager) IssuePluginCertificate(ctx context.Context, csr []byte, ttl ti
 		return "", nil, nil,
 			errors.New("plugin.tls.certFile does not include the CA certificate that the plugin must trust; set plugin.tls.caFile")
 	}
-	return issued.ID, issued.Certificate, root.Raw, nil
+	cas = [][]byte{root.Raw}
+	if t.customPluginCert == nil {
+		for _, standby := range t.authority.Load().StandbyCertificates() {
+			cas = append(cas, standby.Raw)
+		}
+	}
+	return issued.ID, issued.Certificate, cas, nil
 }
 
 // InStreamCertificateGetter returns a getter for the certificate with which the bridge proves its identity to an agent
@@ -260,10 +269,12 @@ func (t *Manager) Pin() string {
 	if authority == nil {
 		return ""
 	}
-	if next := authority.NextPin(); next != "" {
-		return authority.Pin() + "," + next // Agents that join during a rotation pin both CAs.
+	// Agents that join during a rotation also pin the CAs that an activation or a rollback switches to.
+	pins := authority.Pin()
+	for _, standby := range authority.StandbyCertificates() {
+		pins += "," + proof.Pin(standby)
 	}
-	return authority.Pin()
+	return pins
 }
 
 // PresentedPin returns the pin of the certificate that agents see when they connect. It returns "" if a proxy
@@ -333,9 +344,4 @@ func (t *Manager) Problems() (list []string) {
 		}
 	}
 	return list
-}
-
-// RotateKey re-encrypts all stored secrets with the newest key.
-func (t *Manager) RotateKey(ctx context.Context) (id string, reencrypted int, err error) {
-	return identity.RotateKey(ctx, t.store, t.keyring)
 }

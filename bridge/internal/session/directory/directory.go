@@ -76,6 +76,9 @@ type Directory struct {
 type localSession struct {
 	agent    store.Agent
 	accounts map[string]bool
+	// description is the current value of agent.DescriptionJSON. It is separate because callers read agent without the
+	// lock. writtenDescription is the value in the session's row, if it has one.
+	description, writtenDescription string
 	// close ends the session, so that the agent reconnects.
 	close func(reason string)
 }
@@ -122,10 +125,7 @@ type Identity interface {
 // AddSession records an agent's session on this bridge. closeSession must end the session without blocking, so that the
 // agent reconnects. AddSession does nothing if the session already exists.
 func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity, closeSession func(reason string)) {
-	description, err := protojson.Marshal(agent)
-	if err != nil || len(description) > maxDescriptionBytes {
-		description = nil // Omit it. The row's other columns hold the essential fields.
-	}
+	description := encodeDescription(agent)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.localSessions[id] != nil {
@@ -142,10 +142,36 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 		Capability:      agent.GetCapability(),
 		AccountPatterns: identity.AccountPatterns(),
 		ConnectedAt:     time.Now().UnixMilli(),
-		DescriptionJSON: string(description),
+		DescriptionJSON: description,
 		HasAgentRow:     true,
-	}}
+	}, description: description, writtenDescription: description}
 	d.markChanged()
+}
+
+// encodeDescription returns an agent's description as JSON, or "" if it is too large. The other columns of the agent's
+// row hold the essential fields.
+func encodeDescription(agent *linkv1.Agent) string {
+	description, err := protojson.Marshal(agent)
+	if err != nil || len(description) > maxDescriptionBytes {
+		return ""
+	}
+	return string(description)
+}
+
+// SetTrustedPins records that the agent of a session on this bridge now trusts the given CAs.
+func (d *Directory) SetTrustedPins(id string, pins []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.localSessions[id]
+	if s == nil {
+		return
+	}
+	agent := AgentDescription(s.agent)
+	agent.TrustedPins = pins
+	if description := encodeDescription(agent); description != s.description {
+		s.description = description
+		d.markChanged()
+	}
 }
 
 // AddSessionAccount records that a session on this bridge serves an account.
@@ -227,6 +253,7 @@ func (d *Directory) Agents() []store.Agent {
 		d.cachedAgents = slices.Clone(d.remoteSessions)
 		for _, s := range d.localSessions {
 			a := s.agent
+			a.DescriptionJSON = s.description
 			a.Accounts = slices.Sorted(maps.Keys(s.accounts))
 			d.cachedAgents = append(d.cachedAgents, a)
 		}

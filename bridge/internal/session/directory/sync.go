@@ -287,9 +287,9 @@ func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 	for id, s := range d.localSessions {
 		stored := d.localRows[id]
 		missing, extra := setDifference(s.accounts, stored.accounts), setDifference(stored.accounts, s.accounts)
-		if !stored.hasAgentRow || len(missing) > 0 {
+		if !stored.hasAgentRow || len(missing) > 0 || s.description != s.writtenDescription {
 			a := s.agent
-			a.Accounts = missing
+			a.Accounts, a.DescriptionJSON = missing, s.description
 			put = append(put, a)
 		}
 		if len(extra) > 0 {
@@ -333,6 +333,9 @@ func (d *Directory) writeRows(ctx context.Context) error {
 			stored := storedSession{true, toSet(a.Accounts)}
 			maps.Copy(stored.accounts, d.localRows[a.SessionID].accounts)
 			d.localRows[a.SessionID] = stored
+			if s := d.localSessions[a.SessionID]; s != nil {
+				s.writtenDescription = a.DescriptionJSON
+			}
 		}
 		d.mu.Unlock()
 	}

@@ -967,7 +967,7 @@ type Agent struct {
 	// The capability from the agent's Hello. Set by the bridge.
 	Capability uint32 `protobuf:"varint,6,opt,name=capability,proto3" json:"capability,omitempty"`
 	// The pins of the CAs that the agent would accept from a bridge on its next connection. Empty if the agent does not
-	// report them.
+	// report them. The single value "*" means that the agent does not verify bridges.
 	TrustedPins   []string `protobuf:"bytes,7,rep,name=trusted_pins,json=trustedPins,proto3" json:"trusted_pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1852,8 +1852,11 @@ func (x *Compared) GetOpen() []*Group {
 
 // Heartbeat is sent by the agent and echoed by the bridge.
 type Heartbeat struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// Set by the agent in every heartbeat after its trusted_pins have changed since Hello. The bridge reads only that
+	// field.
+	Agent         *Agent `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1893,6 +1896,13 @@ func (x *Heartbeat) GetNumber() uint64 {
 		return x.Number
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
 }
 
 // Metrics carries an agent's metrics to a bridge that requests them, because the agent may not be reachable for
@@ -6587,9 +6597,10 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
 	"\x06agreed\x18\x03 \x03(\v2\x17.fairlead.link.v1.GroupR\x06agreed\x12+\n" +
-	"\x04open\x18\x04 \x03(\v2\x17.fairlead.link.v1.GroupR\x04open\"#\n" +
+	"\x04open\x18\x04 \x03(\v2\x17.fairlead.link.v1.GroupR\x04open\"R\n" +
 	"\tHeartbeat\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x04R\x06number\"\x1d\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12-\n" +
+	"\x05agent\x18\x02 \x01(\v2\x17.fairlead.link.v1.AgentR\x05agent\"\x1d\n" +
 	"\aMetrics\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\"!\n" +
 	"\aGoodbye\x12\x16\n" +
@@ -7096,69 +7107,70 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	18, // 30: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
 	41, // 31: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
 	41, // 32: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	26, // 33: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	25, // 34: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	15, // 35: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	41, // 36: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	0,  // 37: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	36, // 38: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	42, // 39: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	43, // 40: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	37, // 41: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	39, // 42: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	38, // 43: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	40, // 44: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	40, // 45: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	38, // 46: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	38, // 47: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	38, // 48: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	41, // 49: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	41, // 50: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	44, // 51: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	46, // 52: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	47, // 53: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	48, // 54: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	49, // 55: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	50, // 56: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	41, // 57: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	41, // 58: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	41, // 59: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	52, // 60: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	53, // 61: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	54, // 62: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	61, // 63: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	56, // 64: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	57, // 65: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	1,  // 66: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	60, // 67: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	59, // 68: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	58, // 69: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	2,  // 70: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	3,  // 71: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	64, // 72: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	65, // 73: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	66, // 74: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	67, // 75: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	68, // 76: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	69, // 77: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	70, // 78: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	71, // 79: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	72, // 80: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	73, // 81: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	74, // 82: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	75, // 83: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	75, // 84: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	75, // 85: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	76, // 86: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	62, // 87: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	63, // 88: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	61, // 89: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	13, // 90: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	9,  // 33: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	26, // 34: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	25, // 35: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	15, // 36: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	41, // 37: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	0,  // 38: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	36, // 39: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	42, // 40: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	43, // 41: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	37, // 42: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	39, // 43: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	38, // 44: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	40, // 45: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	40, // 46: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	38, // 47: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	38, // 48: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	38, // 49: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	41, // 50: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	41, // 51: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	44, // 52: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	46, // 53: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	47, // 54: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	48, // 55: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	49, // 56: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	50, // 57: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	41, // 58: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	41, // 59: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	41, // 60: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	52, // 61: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	53, // 62: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	54, // 63: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	61, // 64: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	56, // 65: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	57, // 66: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	1,  // 67: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	60, // 68: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	59, // 69: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	58, // 70: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	2,  // 71: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	3,  // 72: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	64, // 73: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	65, // 74: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	66, // 75: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	67, // 76: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	68, // 77: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	69, // 78: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	70, // 79: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	71, // 80: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	72, // 81: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	73, // 82: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	74, // 83: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	75, // 84: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	75, // 85: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	75, // 86: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	76, // 87: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	62, // 88: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	63, // 89: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	61, // 90: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	13, // 91: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
