@@ -2,8 +2,8 @@
 // change. Otherwise Fiat reads the accounts from Clouddriver only every ten minutes, and denies access to a new account
 // until then.
 //
-// Each sync makes Fiat reload everything. Therefore only one bridge triggers it, only for changes that are visible to
-// Fiat, after a debounce delay, and at most every 30 seconds.
+// Each sync makes Fiat reload everything. Therefore only one bridge triggers it, and only for changes that are visible
+// to Fiat. A change causes a bounded number of syncs, and the pause after a sync is at least as long as the sync.
 package fiat
 
 import (
@@ -39,101 +39,112 @@ type Options struct {
 	ListBridges func(context.Context) ([]store.Bridge, error)
 	Accounts    Accounts
 	Log         *slog.Logger
-	// DebounceDelay is the time to wait for further changes, and for Clouddriver to load the change. MinInterval is the
-	// minimum time between two syncs. RetryDelay is the time to wait after a failure. Zero selects the default.
-	DebounceDelay, MinInterval, RetryDelay time.Duration
 }
 
 // Syncer triggers a role sync in Fiat when accounts or their permissions change.
 type Syncer struct {
 	opts   Options
 	client *http.Client
+
+	// Only Run uses the remaining fields.
+	schedule schedule
+	// failing is set after a failure was logged, until the next success or until the change is given up.
+	failing bool
+	// failedLookups counts the consecutive attempts in which Fiat's host name did not exist.
+	failedLookups int
 }
 
 // New returns a Syncer.
 func New(opts Options) *Syncer {
-	for _, d := range []struct {
-		value    *time.Duration
-		fallback time.Duration
-	}{{&opts.DebounceDelay, 5 * time.Second}, {&opts.MinInterval, 30 * time.Second},
-		{&opts.RetryDelay, 15 * time.Second}} {
-		if *d.value == 0 {
-			*d.value = d.fallback
-		}
-	}
 	opts.URL = strings.TrimSuffix(opts.URL, "/")
-	// The timeout is long because a sync is slow if Fiat has thousands of users.
-	return &Syncer{opts: opts, client: &http.Client{Timeout: time.Minute}}
+	// Fiat responds only after it has resolved all users, which can take minutes. Waiting for the response prevents
+	// overlapping syncs.
+	return &Syncer{opts: opts, client: &http.Client{Timeout: periodicSyncInterval}}
 }
 
-// Run triggers a sync whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.
+// Run triggers syncs whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.
 func (s *Syncer) Run(ctx context.Context) error {
-	baseline, hasBaseline := "", false
-	// Only the oldest bridge triggers a sync. If that is another bridge, delegated holds the permissions snapshot that
-	// the other bridge is expected to sync. The next iteration calls syncIfLeader once more, in case the other bridge
-	// died before the sync.
-	delegated := ""
-	failing, failedLookups := false, 0
+	previous, hasPrevious := "", false
 	for {
 		changed := s.opts.Accounts.Changed()
-		current, complete := s.permissionsSnapshot()
-		switch {
-		case !complete || hasBaseline && current == baseline:
-			if !waitOrTimeout(ctx, changed, 0) {
-				return nil
+		var due <-chan time.Time
+		if current, complete := s.permissionsSnapshot(); complete {
+			if hasPrevious && current != previous {
+				s.schedule.recordChange(time.Now())
 			}
-			continue
-		case !hasBaseline:
-			baseline, hasBaseline = current, true
-			continue
+			previous, hasPrevious = current, true
+			if s.schedule.pending {
+				due = time.After(time.Until(s.schedule.nextAttempt()))
+			}
 		}
-		if !waitOrTimeout(ctx, nil, s.opts.DebounceDelay) {
+		select {
+		case <-ctx.Done():
 			return nil
-		}
-		if current, complete = s.permissionsSnapshot(); !complete {
-			continue
-		}
-		synced, err := s.syncIfLeader(ctx)
-		if ctx.Err() != nil {
-			return nil //nolint:nilerr // errors during shutdown are expected
-		}
-		if isHostNotFound(err) {
-			// Installations configure a Fiat URL even if Fiat is not deployed, so give up after a few attempts. If Fiat
-			// is deployed later, it reads all accounts at startup.
-			if failedLookups++; failedLookups < maxDNSLookupAttempts {
-				if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
-					return nil
-				}
-				continue
-			}
-			if failedLookups == maxDNSLookupAttempts {
-				s.opts.Log.Info("Fiat not found; skipping role sync", "fiat", s.opts.URL)
-			}
-			baseline, delegated = current, ""
-			continue
-		}
-		failedLookups = 0
-		if err != nil {
-			if !failing {
-				s.opts.Log.Warn("failed to sync Fiat roles; will retry", "fiat", s.opts.URL,
-					"error", err.Error())
-			}
-			failing = true
-			if !waitOrTimeout(ctx, nil, s.opts.RetryDelay) {
-				return nil
-			}
-			continue
-		}
-		if synced || delegated == current {
-			baseline, delegated = current, ""
-		} else {
-			delegated = current
-		}
-		failing = false
-		if !waitOrTimeout(ctx, nil, s.opts.MinInterval) {
-			return nil
+		case <-changed:
+		case <-due:
+			s.syncIfLeader(ctx)
 		}
 	}
+}
+
+// syncIfLeader triggers a sync if this bridge is the leader, and records the result in the schedule.
+func (s *Syncer) syncIfLeader(ctx context.Context) {
+	leader, err := s.isLeader(ctx)
+	if err != nil {
+		s.schedule.recordUnreachable(time.Now())
+		s.logFailure(ctx, err)
+		return
+	}
+	if !leader {
+		s.schedule.recordNotLeader(time.Now())
+		return
+	}
+	start := time.Now()
+	err = s.requestSync(ctx)
+	end := time.Now()
+	if isHostNotFound(err) {
+		s.recordHostNotFound(end)
+		return
+	}
+	s.failedLookups = 0
+	switch {
+	case err == nil:
+		s.schedule.recordSuccess(start, end)
+		s.failing = false
+		s.opts.Log.Info("synced Fiat roles after account changes", "fiat", s.opts.URL, "duration", end.Sub(start))
+	case isDialError(err):
+		s.schedule.recordUnreachable(end)
+		s.logFailure(ctx, err)
+	default:
+		s.schedule.recordFailure(start, end)
+		s.logFailure(ctx, err)
+	}
+}
+
+// logFailure logs the first and the last of consecutive failures. It ignores failures during shutdown.
+func (s *Syncer) logFailure(ctx context.Context, err error) {
+	switch {
+	case ctx.Err() != nil:
+	case !s.schedule.pending:
+		s.opts.Log.Warn("failed to sync Fiat roles; giving up, so account changes take effect with Fiat's "+
+			"next periodic sync", "fiat", s.opts.URL, "error", err.Error())
+	case !s.failing:
+		s.opts.Log.Warn("failed to sync Fiat roles; will retry", "fiat", s.opts.URL, "error", err.Error())
+	}
+	s.failing = s.schedule.pending
+}
+
+// recordHostNotFound gives up after a few attempts, because installations configure a Fiat URL even if Fiat is not
+// deployed. If Fiat is deployed later, it reads all accounts at startup.
+func (s *Syncer) recordHostNotFound(now time.Time) {
+	if s.failedLookups++; s.failedLookups < maxDNSLookupAttempts {
+		s.schedule.recordUnreachable(now)
+		return
+	}
+	if s.failedLookups == maxDNSLookupAttempts {
+		s.opts.Log.Info("Fiat not found; skipping role sync", "fiat", s.opts.URL)
+	}
+	s.schedule.cancel()
 }
 
 // maxDNSLookupAttempts is the number of failed DNS lookups after which Fiat is considered not deployed.
@@ -145,20 +156,10 @@ func isHostNotFound(err error) bool {
 	return errors.As(err, &dnsErr) && dnsErr.IsNotFound
 }
 
-// waitOrTimeout waits until c is ready or d has elapsed. A zero d means no timeout. It returns false if ctx is done
-// first.
-func waitOrTimeout(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
-	var timer <-chan time.Time
-	if d > 0 {
-		timer = time.After(d)
-	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-c:
-	case <-timer:
-	}
-	return true
+// isDialError reports whether err occurred before a connection was established.
+func isDialError(err error) bool {
+	var opErr *net.OpError
+	return errors.As(err, &opErr) && opErr.Op == "dial"
 }
 
 // permissionsSnapshot returns a comparable string of what Fiat reads: account names, permissions and required groups.
@@ -176,9 +177,8 @@ func (s *Syncer) permissionsSnapshot() (text string, complete bool) {
 	return b.String(), complete
 }
 
-// syncIfLeader triggers a sync if this bridge is the leader, and reports whether it did. The leader is the oldest
-// running bridge, because that bridge has seen all changes.
-func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
+// isLeader reports whether this bridge is the oldest running bridge. That bridge has seen all changes.
+func (s *Syncer) isLeader(ctx context.Context) (bool, error) {
 	bridges, err := s.opts.ListBridges(ctx)
 	if err != nil {
 		return false, err
@@ -194,20 +194,24 @@ func (s *Syncer) syncIfLeader(ctx context.Context) (synced bool, err error) {
 			return false, nil
 		}
 	}
+	return true, nil
+}
+
+// requestSync starts a full sync and waits until Fiat has finished it.
+func (s *Syncer) requestSync(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.opts.URL+"/roles/sync", http.NoBody)
 	if err != nil {
-		return false, err
+		return err
 	}
 	response, err := s.client.Do(request)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	if response.StatusCode/100 != 2 {
-		return false, fmt.Errorf("POST %s/roles/sync: %s: %s", s.opts.URL, response.Status,
+		return fmt.Errorf("POST %s/roles/sync: %s: %s", s.opts.URL, response.Status,
 			strings.Join(strings.Fields(string(body)), " "))
 	}
-	s.opts.Log.Info("synced Fiat roles after account changes", "fiat", s.opts.URL)
-	return true, nil
+	return nil
 }

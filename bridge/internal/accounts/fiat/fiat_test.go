@@ -1,16 +1,20 @@
 package fiat
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -28,25 +32,23 @@ type fakeRegistry struct {
 	all      []accounts.Account
 	complete bool
 	changed  chan struct{}
-	// listed is set once the complete list was read, and waiting once the reader then waits for a change.
-	listed, waiting bool
 }
 
 func (r *fakeRegistry) List() ([]accounts.Account, string, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.listed = r.listed || r.complete
 	return r.all, "", r.complete
 }
 
 func (r *fakeRegistry) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.waiting = r.listed
 	return r.changed
 }
 
+// set replaces the accounts, and returns after every Syncer has reacted.
 func (r *fakeRegistry) set(complete bool, declared ...*linkv1.Account) {
+	defer synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all, r.complete = nil, complete
@@ -57,92 +59,144 @@ func (r *fakeRegistry) set(complete bool, declared ...*linkv1.Account) {
 	r.changed = make(chan struct{})
 }
 
-// fixture is a running Syncer with a fake Fiat.
+// fakeBehavior is how the fake Fiat and the fake database respond.
+type fakeBehavior struct {
+	// syncDuration is the time until Fiat responds. A zero status means 200.
+	syncDuration time.Duration
+	status       int
+	// dialErr fails connections to Fiat, and databaseErr fails the list of bridges.
+	dialErr, databaseErr error
+}
+
+// fixture runs the Syncers of one or more bridges with a fake Fiat, in a synctest bubble.
 type fixture struct {
-	*fakeRegistry
+	fakeRegistry
 
-	t             *testing.T
-	requests      chan string
-	bridgeQueries chan struct{} // signaled when the Syncer lists the bridges
-	// othersDead makes this bridge the only live one.
-	othersDead atomic.Bool
-	status     chan int // next response status; 200 if empty
-	// hostNotFound makes DNS lookups fail. failedDials is signaled for each such failure.
-	hostNotFound atomic.Bool
-	failedDials  chan struct{}
-	log          *strings.Builder
+	t         *testing.T
+	startedAt time.Time
+	stop      map[string]func()
+
+	stateMu   sync.Mutex
+	behavior  fakeBehavior
+	stoppedAt map[string]time.Time
+	// syncs has the bridge and the start time of each sync, such as "a 5s".
+	syncs       []string
+	failedDials int
+	log         strings.Builder
 }
 
-func newFixture(t *testing.T, bridges ...store.Bridge) *fixture {
+// runFixture starts the named bridges, of which the first is the oldest, with the account "initial", and calls test.
+func runFixture(t *testing.T, bridges []string, test func(*testing.T, *fixture)) {
 	t.Helper()
-	f := &fixture{t: t, fakeRegistry: &fakeRegistry{changed: make(chan struct{})}, requests: make(chan string, 100),
-		bridgeQueries: make(chan struct{}, 100), status: make(chan int, 1), failedDials: make(chan struct{}, 100),
-		log: &strings.Builder{}}
-	fiat := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case status := <-f.status:
-			w.WriteHeader(status)
-		default:
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{t: t, startedAt: time.Now(), stop: map[string]func(){}, stoppedAt: map[string]time.Time{}}
+		f.changed = make(chan struct{})
+		for _, name := range bridges {
+			s := New(Options{URL: "http://fiat.invalid/", BridgeName: name, Accounts: &f.fakeRegistry,
+				ListBridges: func(context.Context) ([]store.Bridge, error) { return f.listBridges(bridges) },
+				Log:         slog.New(slog.NewTextHandler(f, nil))})
+			s.client.Transport = fakeFiat{f, name}
+			ctx, cancel := context.WithCancel(t.Context())
+			f.stop[name] = cancel
+			go func() {
+				if err := s.Run(ctx); err != nil {
+					t.Error(err)
+				}
+			}()
 		}
-		f.requests <- r.Method + " " + r.URL.Path
-	}))
-	s := New(Options{URL: fiat.URL + "/", BridgeName: "b", ListBridges: func(context.Context) ([]store.Bridge, error) {
-		f.bridgeQueries <- struct{}{}
-		if f.othersDead.Load() {
-			return nil, nil
-		}
-		return slices.Clone(bridges), nil
-	}, Accounts: f.fakeRegistry,
-		Log: slog.New(slog.NewTextHandler(f.log, nil)), DebounceDelay: time.Millisecond, MinInterval: time.Millisecond,
-		RetryDelay: time.Millisecond})
-	s.client.Transport = &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn,
-		error) {
-		if f.hostNotFound.Load() {
-			f.failedDials <- struct{}{}
-			return nil, &net.DNSError{Err: "no such host", Name: "spin-fiat", IsNotFound: true}
-		}
-		return new(net.Dialer).DialContext(ctx, network, address)
-	}}
-	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	errCh := make(chan error, 1)
-	go func() { errCh <- s.Run(ctx) }()
-	t.Cleanup(func() {
-		stop()
-		if err := <-errCh; err != nil {
-			t.Error(err)
-		}
-		s.client.CloseIdleConnections()
-		fiat.Close()
+		f.set(false, newAccount("incomplete"))
+		f.set(true, newAccount("initial"))
+		test(t, f)
 	})
-	return f
 }
 
-func (f *fixture) expectSync() {
+func (f *fixture) Write(line []byte) (int, error) {
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	return f.log.Write(line)
+}
+
+func (f *fixture) listBridges(names []string) ([]store.Bridge, error) {
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	var list []store.Bridge
+	for i, name := range slices.Backward(names) {
+		b := store.Bridge{Name: name, StartedAt: int64(i)}
+		if at, stopped := f.stoppedAt[name]; stopped {
+			b.HeartbeatAgeMillis = time.Since(at).Milliseconds()
+		}
+		list = append(list, b)
+	}
+	return list, f.behavior.databaseErr
+}
+
+func (f *fixture) setBehavior(b fakeBehavior) {
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	f.behavior = b
+}
+
+func (f *fixture) stopBridge(name string) {
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	f.stoppedAt[name] = time.Now()
+	f.stop[name]()
+}
+
+// finish lets a day pass. It returns the syncs since the last call, and restarts their clock.
+func (f *fixture) finish() []string {
+	time.Sleep(24 * time.Hour)
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	syncs := f.syncs
+	f.syncs, f.startedAt = nil, time.Now()
+	return syncs
+}
+
+func (f *fixture) expectSyncs(want ...string) {
 	f.t.Helper()
+	if got := f.finish(); !slices.Equal(got, want) {
+		f.t.Errorf("got %d syncs, starting with %q; want %q", len(got), got[:min(len(got), 6)], want)
+	}
+}
+
+func (f *fixture) expectLogCount(text string, want int) {
+	f.t.Helper()
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
+	if got := strings.Count(f.log.String(), text); got != want {
+		f.t.Errorf("the log has %q %d times, want %d", text, got, want)
+	}
+}
+
+// fakeFiat is one bridge's connection to a fake Fiat.
+type fakeFiat struct {
+	*fixture
+
+	bridge string
+}
+
+func (f fakeFiat) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodPost || r.URL.Path != "/roles/sync" {
+		f.t.Errorf("unexpected request to Fiat: %s %s", r.Method, r.URL)
+	}
+	f.stateMu.Lock()
+	behavior := f.behavior
+	if behavior.dialErr != nil {
+		f.failedDials++
+		f.stateMu.Unlock()
+		return nil, &net.OpError{Op: "dial", Err: behavior.dialErr}
+	}
+	f.syncs = append(f.syncs, fmt.Sprint(f.bridge, " ", time.Since(f.startedAt)))
+	f.stateMu.Unlock()
 	select {
-	case got := <-f.requests:
-		if got != "POST /roles/sync" {
-			f.t.Errorf("unexpected request to Fiat: %s", got)
-		}
-	case <-time.After(30 * time.Second):
-		f.t.Fatal("Fiat was not called")
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	case <-time.After(behavior.syncDuration):
 	}
-}
-
-// waitForBaseline waits until the Syncer has recorded the initial accounts.
-func (f *fixture) waitForBaseline() {
-	f.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
-		f.mu.Lock()
-		waiting := f.waiting
-		f.mu.Unlock()
-		if waiting {
-			return
-		}
-		if time.Now().After(deadline) {
-			f.t.Fatal("the syncer has not started")
-		}
-	}
+	status := cmp.Or(behavior.status, http.StatusOK)
+	return &http.Response{StatusCode: status, Status: http.StatusText(status),
+		Body: io.NopCloser(strings.NewReader("1"))}, nil
 }
 
 func newAccount(name string, readers ...string) *linkv1.Account {
@@ -153,81 +207,140 @@ func newAccount(name string, readers ...string) *linkv1.Account {
 	return a
 }
 
-func TestSyncer_SyncsOnlyVisibleChanges(t *testing.T) {
-	f := newFixture(t, store.Bridge{Name: "b", StartedAt: 2}, store.Bridge{Name: "a", StartedAt: 3},
-		store.Bridge{Name: "c", StartedAt: 1, HeartbeatAgeMillis: 60_000})
-	f.set(false)
-	f.set(false, newAccount("not-all-are-known-yet"))
-	f.set(true, newAccount("one"), newAccount("two"))
-	if len(f.requests) > 0 {
-		t.Error("Fiat was called for the initial accounts")
-	}
-	f.waitForBaseline()
-	f.set(true, newAccount("one"), newAccount("two"), newAccount("three"))
-	f.expectSync()
-	f.set(true, newAccount("one"), newAccount("two", "ops"), newAccount("three"))
-	f.expectSync()
-	other := newAccount("one")
-	other.Kinds = []string{"pod"}
-	f.set(true, other, newAccount("two", "ops"), newAccount("three"))
-	f.set(true, newAccount("one"), newAccount("two", "ops"))
-	f.expectSync()
-	if len(f.requests) > 0 {
-		t.Error("Fiat was called for an irrelevant change")
+// The second sync is for a Clouddriver that had not loaded the change at the time of the first.
+func TestSyncer_SyncsVisibleChangesTwice(t *testing.T) {
+	runFixture(t, []string{"a"}, func(_ *testing.T, f *fixture) {
+		f.expectSyncs()
+		f.set(true, newAccount("initial"), newAccount("added"))
+		f.expectSyncs("a 5s", "a 1m0s")
+		f.set(true, newAccount("initial"), newAccount("added", "ops"))
+		f.expectSyncs("a 5s", "a 1m0s")
+		invisible := newAccount("initial")
+		invisible.Kinds = []string{"pod"}
+		f.set(true, invisible, newAccount("added", "ops"))
+		f.expectSyncs()
+		f.set(true, newAccount("initial"))
+		f.expectSyncs("a 5s", "a 1m0s")
+	})
+}
+
+func TestSyncer_SyncsChangeThatArrivesDuringSync(t *testing.T) {
+	runFixture(t, []string{"a"}, func(_ *testing.T, f *fixture) {
+		f.setBehavior(fakeBehavior{syncDuration: 10 * time.Second})
+		f.set(true, newAccount("one"))
+		time.Sleep(7 * time.Second)
+		f.set(true, newAccount("two"))
+		f.expectSyncs("a 5s", "a 45s", "a 1m25s")
+	})
+}
+
+func TestSyncer_LimitsSyncsOfOneChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		fakeBehavior
+
+		want []string
+	}{
+		"slow sync":   {fakeBehavior{syncDuration: 2 * time.Minute}, []string{"a 5s", "a 4m5s"}},
+		"slower sync": {fakeBehavior{syncDuration: 6 * time.Minute}, []string{"a 5s"}},
+		"no response": {fakeBehavior{syncDuration: time.Hour}, []string{"a 5s"}},
+		"proxy timeout": {fakeBehavior{syncDuration: 15 * time.Second, status: http.StatusGatewayTimeout},
+			[]string{"a 5s", "a 50s", "a 2m5s"}},
+		// Fiat responds with 503 after a complete sync if no user has logged in yet.
+		"no users": {fakeBehavior{status: http.StatusServiceUnavailable}, []string{"a 5s", "a 35s", "a 1m35s"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runFixture(t, []string{"a", "b", "c"}, func(_ *testing.T, f *fixture) {
+				f.setBehavior(c.fakeBehavior)
+				f.set(true, newAccount("one"))
+				f.expectSyncs(c.want...)
+			})
+		})
 	}
 }
 
-func TestSyncer_RetriesFailedSync(t *testing.T) {
-	f := newFixture(t)
-	f.set(true)
-	f.waitForBaseline()
-	f.status <- http.StatusServiceUnavailable
-	f.set(true, newAccount("one"))
-	f.expectSync()
-	f.expectSync()
+func TestSyncer_LimitsSyncsWhileAccountsKeepChanging(t *testing.T) {
+	for name, c := range map[string]struct {
+		fakeBehavior
+
+		wantSyncs int
+	}{
+		"fast sync":     {fakeBehavior{}, 122},
+		"slow sync":     {fakeBehavior{syncDuration: 5 * time.Minute}, 7},
+		"proxy timeout": {fakeBehavior{syncDuration: 15 * time.Second, status: http.StatusGatewayTimeout}, 11},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runFixture(t, []string{"a", "b"}, func(t *testing.T, f *fixture) {
+				f.setBehavior(c.fakeBehavior)
+				for i := range 900 {
+					f.set(true, newAccount(fmt.Sprint(i)))
+					time.Sleep(4 * time.Second)
+				}
+				if got := f.finish(); len(got) != c.wantSyncs {
+					t.Errorf("an hour of changes caused %d syncs, want %d", len(got), c.wantSyncs)
+				}
+			})
+		})
+	}
+}
+
+func TestSyncer_RetriesUntilFiatIsReachable(t *testing.T) {
+	for name, outage := range map[string]fakeBehavior{
+		"Fiat is down":         {dialErr: syscall.ECONNREFUSED},
+		"the database is down": {databaseErr: errors.New("connection refused")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runFixture(t, []string{"a"}, func(_ *testing.T, f *fixture) {
+				f.setBehavior(outage)
+				f.set(true, newAccount("one"))
+				time.Sleep(3 * time.Minute)
+				f.setBehavior(fakeBehavior{})
+				f.expectSyncs("a 3m5s")
+				f.expectLogCount("level=WARN", 1)
+
+				// After a long outage, Fiat's periodic sync has read the change.
+				f.setBehavior(outage)
+				f.set(true, newAccount("two"))
+				time.Sleep(11 * time.Minute)
+				f.setBehavior(fakeBehavior{})
+				f.expectSyncs()
+				f.expectLogCount("giving up", 1)
+			})
+		})
+	}
 }
 
 // Installations configure a Fiat URL even if Fiat is not deployed.
 func TestSyncer_LogsOnceIfFiatIsNotDeployed(t *testing.T) {
-	var f *fixture
-	t.Run("no Fiat, then one", func(t *testing.T) {
-		f = newFixture(t)
-		f.hostNotFound.Store(true)
-		f.set(true)
-		f.waitForBaseline()
-		for i, name := range []string{"one", "two"} {
+	runFixture(t, []string{"a"}, func(t *testing.T, f *fixture) {
+		f.setBehavior(fakeBehavior{dialErr: &net.DNSError{Err: "no such host", IsNotFound: true}})
+		for _, name := range []string{"one", "two"} {
 			f.set(true, newAccount(name))
-			for range []int{maxDNSLookupAttempts, 1}[i] {
-				<-f.failedDials
-			}
+			f.expectSyncs()
 		}
-		time.Sleep(50 * time.Millisecond)
-		if len(f.failedDials) > 0 {
-			t.Errorf("%d extra lookups", len(f.failedDials))
+		if f.failedDials != maxDNSLookupAttempts+1 {
+			t.Errorf("%d lookups, want %d", f.failedDials, maxDNSLookupAttempts+1)
 		}
-		f.hostNotFound.Store(false)
+		f.setBehavior(fakeBehavior{})
 		f.set(true, newAccount("three"))
-		f.expectSync()
+		f.expectSyncs("a 5s", "a 1m0s")
+		f.expectLogCount("Fiat not found", 1)
+		f.expectLogCount("level=WARN", 0)
 	})
-	if log := f.log.String(); strings.Count(log, "Fiat not found") != 1 || strings.Contains(log, "level=WARN") {
-		t.Errorf("the log has\n%s", log)
-	}
 }
 
-func TestSyncer_SyncsOnlyFromOldestLiveBridge(t *testing.T) {
-	f := newFixture(t, store.Bridge{Name: "c", StartedAt: 1, HeartbeatAgeMillis: 1_000}, store.Bridge{Name: "b", StartedAt: 2})
-	f.set(true)
-	f.waitForBaseline()
-	f.set(true, newAccount("one"))
-	// The Syncer checks the other bridge twice. A third query shows that the second check caused no sync.
-	<-f.bridgeQueries
-	<-f.bridgeQueries
-	f.set(true, newAccount("one"), newAccount("two"))
-	<-f.bridgeQueries
-	if len(f.requests) > 0 {
-		t.Error("two bridges call Fiat")
+func TestSyncer_TakesOverFromStoppedBridge(t *testing.T) {
+	for stopAfter, want := range map[time.Duration][]string{
+		time.Second:      {"b 35s", "b 1m5s"},
+		59 * time.Second: {"a 5s", "b 1m35s"},
+		5 * time.Minute:  {"a 5s", "a 1m0s"},
+	} {
+		t.Run(stopAfter.String(), func(t *testing.T) {
+			runFixture(t, []string{"a", "b", "c"}, func(_ *testing.T, f *fixture) {
+				f.set(true, newAccount("one"))
+				time.Sleep(stopAfter)
+				f.stopBridge("a")
+				f.expectSyncs(want...)
+			})
+		})
 	}
-	// The other bridge dies before it syncs the second change.
-	f.othersDead.Store(true)
-	f.expectSync()
 }
