@@ -111,7 +111,8 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		diagnoseTimeout: e.diagnoseTimeout}
 	err := r.SetCaller(op.GetCaller(), e.impersonation)
 	if e.impersonation.Enabled && !transport.IsAuthenticated(op.GetCaller()) && !isReadOnly(op) {
-		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
+		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; " +
+			"log in to Spinnaker, or set Run As User on the pipeline's trigger")
 	}
 	if err != nil {
 		return failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})

@@ -41,9 +41,14 @@ func TestRun_ImpersonatesCaller(t *testing.T) {
 	if out := env.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as a system user: %s", out.stderr)
 	}
-	for _, op.Caller.User = range []string{"", "anonymous"} {
-		if out := env.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
-			t.Errorf("a change for user %q: %s", op.Caller.User, out.stderr)
+	for _, op.Caller.User = range []string{"", "anonymous", "[anonymous]", "anonymousUser"} {
+		// A rollout to a group starts with a dry run, which must fail in the same way.
+		dryRun := &linkv1.Operation{Caller: op.Caller,
+			Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{Operation: op}}}
+		for _, change := range []*linkv1.Operation{op, dryRun} {
+			if out := env.run(change); out.exitCode != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
+				t.Errorf("%T for user %q: %s", change.GetOperation(), op.Caller.User, out.stderr)
+			}
 		}
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"

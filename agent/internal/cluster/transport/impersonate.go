@@ -17,12 +17,18 @@ import (
 // in the cluster's audit log.
 const executionExtraKey = "fairlead.io/execution"
 
-// anonymousUser is the name that Spinnaker sends for a request without an authenticated user.
-const anonymousUser = "anonymous"
-
 // IsAuthenticated reports whether the caller names a user that the agent can impersonate.
 func IsAuthenticated(caller *linkv1.Caller) bool {
-	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
+	// Spinnaker has several names for a request without a user. Like Fiat, ignore their case.
+	switch strings.ToLower(strings.TrimSpace(caller.GetUser())) {
+	case "",
+		"anonymous",             // Gate without authentication, and Echo for a trigger without a run-as user
+		"[anonymous]",           // Orca's triggers
+		"anonymoususer",         // Spring Security's default, which applies to Gate's public endpoints
+		"__unrestricted_user__": // Fiat
+		return false
+	}
+	return true
 }
 
 // SetCaller attributes all later requests to the Spinnaker user who requested the operation. If impersonation is
@@ -37,8 +43,9 @@ func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impers
 		}
 		return nil
 	}
-	// Reject the "system:" prefix. Kubernetes reserves it, but a Spinnaker user can have any name.
-	if strings.HasPrefix(impersonation.Prefix+user, "system:") ||
+	// Reject the "system:" prefix. Kubernetes reserves it, but a Spinnaker user can have any name. Also reject
+	// surrounding spaces, which HTTP would drop from the header.
+	if strings.HasPrefix(impersonation.Prefix+user, "system:") || user != strings.TrimSpace(user) ||
 		strings.ContainsFunc(user+execution, unicode.IsControl) {
 		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)
 	}

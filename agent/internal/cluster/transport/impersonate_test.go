@@ -47,11 +47,26 @@ func TestSetCaller_AttributesRequests(t *testing.T) {
 		t.Error(got)
 	}
 	impersonation := config.Impersonation{Enabled: true, Prefix: "s:", Groups: []string{"a", "b"}}
-	if err := c.SetCaller(&linkv1.Caller{User: "anonymous"}, impersonation); err != nil {
-		t.Fatal(err)
+	for _, user := range []string{"", " ", "anonymous", "Anonymous", " anonymous", "[anonymous]", "anonymousUser",
+		"__unrestricted_user__"} {
+		c.headers = nil
+		anonymous := &linkv1.Caller{User: user}
+		if err := c.SetCaller(anonymous, impersonation); err != nil {
+			t.Fatal(err)
+		}
+		if h := sendRequest(); IsAuthenticated(anonymous) || h.Get("Impersonate-User")+
+			h.Get("Impersonate-Group") != "" {
+			t.Errorf("the user %q is impersonated: %v", user, h)
+		}
 	}
-	if got := sendRequest().Get("Impersonate-User"); got != "" {
-		t.Errorf("an anonymous caller is impersonated as %q", got)
+	if !IsAuthenticated(&linkv1.Caller{User: "anonymous@example.com"}) {
+		t.Error("a user whose name only starts with anonymous is not authenticated")
+	}
+	// HTTP drops the spaces around a header value, so the API server would see another user.
+	for _, user := range []string{" system:admin", "alice "} {
+		if err := c.SetCaller(&linkv1.Caller{User: user}, config.Impersonation{Enabled: true}); err == nil {
+			t.Errorf("the user %q is accepted", user)
+		}
 	}
 	if err := c.SetCaller(caller, impersonation); err != nil {
 		t.Fatal(err)
