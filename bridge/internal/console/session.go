@@ -35,6 +35,9 @@ type session struct {
 	UserName        string        `json:"name,omitempty"`
 	Role            identity.Role `json:"role,omitempty"`
 	AccountPatterns []string      `json:"patterns,omitempty"`
+	// DisplayName and RoleHint are the optional fields of the same identity.
+	DisplayName string `json:"displayName,omitempty"`
+	RoleHint    string `json:"roleHint,omitempty"`
 }
 
 // cookieName returns the name of the session cookie. The name includes the port, because browsers share cookies among
@@ -66,7 +69,8 @@ func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 	if s.Token != "" {
 		return c.backend.Authenticate(r.Context(), s.Token)
 	}
-	return identity.Identity{Name: s.UserName, Role: s.Role, Patterns: s.AccountPatterns}, nil
+	return identity.Identity{Name: s.UserName, DisplayName: s.DisplayName, Role: s.Role, RoleHint: s.RoleHint,
+		Patterns: s.AccountPatterns}, nil
 }
 
 // encryptSession returns the cookie value for a session.
@@ -139,11 +143,14 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 			status = http.StatusServiceUnavailable
 			form.ErrorMessage = "The bridge cannot verify the token right now. Check the bridge log for details."
 		}
+		if claimErr := (*identity.ClaimError)(nil); errors.As(err, &claimErr) {
+			status, form.ErrorMessage = http.StatusForbidden, "The token grants no role: "+claimErr.Error()+"."
+		}
 		c.renderLoginForm(w, r, status, form)
 		return
 	}
 	s := session{ExpiresAt: time.Now().Add(sessionTTL), UserName: user.Name, Role: user.Role,
-		AccountPatterns: user.Patterns}
+		AccountPatterns: user.Patterns, DisplayName: user.DisplayName, RoleHint: user.RoleHint}
 	if user.TokenID != "" {
 		s = session{ExpiresAt: s.ExpiresAt, Token: token}
 	}
@@ -156,7 +163,7 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 		c.renderLoginForm(w, r, http.StatusInternalServerError, form)
 		return
 	}
-	c.opts.Log.Info("login", "actor", user.Name, "role", string(user.Role), "remote", r.RemoteAddr)
+	c.opts.Log.Info("login", "actor", user.Actor(), "role", string(user.Role), "remote", r.RemoteAddr)
 	c.setCookie(w, r, value, s.ExpiresAt)
 	http.Redirect(w, r, form.RedirectURL, http.StatusSeeOther)
 }

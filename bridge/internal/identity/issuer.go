@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,7 +34,8 @@ type TokenRule struct {
 	// CAFile holds the CAs to trust when fetching keys, and defaults to the system CAs. TokenFile holds a bearer token
 	// for those requests.
 	CAFile, TokenFile string
-	// Claim is the claim to match, "sub" by default. One of its values must match one of the patterns in Values.
+	// Claim is the claim to match, "sub" by default, or the dotted path of a nested claim. One of its values must match
+	// one of the patterns in Values.
 	Claim  string
 	Values []string
 	// Accounts and Role are the permissions that a matching token grants.
@@ -216,12 +219,13 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 	issuer, audiences, subject := parseUnverifiedClaims(token)
 	var id Identity
 	var unavailableErr, invalidErr error
-	issuerKnown := false
+	// mismatches explains why the rules that verified the token do not match it.
+	var mismatches []error
+	forUsers := false
 	for _, r := range s.rules {
 		if r.Issuer != issuer {
 			continue
 		}
-		issuerKnown = true
 		verifier, err := r.getVerifier(ctx)
 		if err != nil {
 			unavailableErr = keyFetchError(issuer, err)
@@ -236,30 +240,66 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 			}
 			continue
 		}
-		if r.matchesClaim(verified) {
-			if id.Name == "" {
-				// Include the key source in the identity, because different API servers can have the same issuer
-				// ("https://kubernetes.default.svc.cluster.local").
-				id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
-			}
-			id.Name, id.ExpiresAt = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
-			id.Patterns, id.RulesConfigKey = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
-			id.Role = higherRole(id.Role, r.Role)
+		var claims tokenClaims
+		if err := verified.Claims(&claims); err != nil {
+			invalidErr = r.explainVerifyError(err, audiences)
+			continue
 		}
+		forUsers = r.Role != ""
+		if err := r.matchClaim(verified.Subject, claims); err != nil {
+			mismatches = append(mismatches, err)
+			continue
+		}
+		if id.Name == "" {
+			// Include the key source in the identity, because different API servers can have the same issuer
+			// ("https://kubernetes.default.svc.cluster.local").
+			id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
+			if forUsers {
+				id.DisplayName = formatDisplayName(verified.Subject, s.issuerIfAmbiguous(issuer), claims)
+			}
+		}
+		id.Name, id.ExpiresAt = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
+		id.Patterns, id.RulesConfigKey = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
+		id.Role = higherRole(id.Role, r.Role)
 	}
+	noMatch := fmt.Sprintf("no rule matches tokens from issuer %s with subject %s", issuer,
+		truncate.Bytes(subject, 200))
 	switch {
 	case id.Name != "":
+		if i := slices.IndexFunc(mismatches, isUnusableClaim); i >= 0 {
+			id.RoleHint = mismatches[i].Error()
+		}
 		return id, nil
 	case unavailableErr != nil:
 		return Identity{}, unavailableErr
+	case len(mismatches) > 0 && forUsers:
+		return Identity{}, &ClaimError{noMatch + ": " + joinDistinctErrors(mismatches)}
+	case len(mismatches) > 0:
+		return Identity{}, authErrorf("%s; add the subject to a rule in agents.serviceAccounts", noMatch)
 	case invalidErr != nil:
 		return Identity{}, invalidErr
-	case issuerKnown:
-		return Identity{}, authErrorf(
-			"no rule matches tokens from issuer %s with subject %s; add the subject to a rule in agents.serviceAccounts or admin.oidc", issuer, truncate.Bytes(subject, 200))
 	}
 	return Identity{}, authErrorf("unknown token issuer %q: no rule in the bridge configuration matches the issuer",
 		truncate.Bytes(issuer, 200))
+}
+
+// issuerIfAmbiguous returns issuer if the rules also have another issuer, whose users could have the same subjects.
+func (s *OIDCAuthenticator) issuerIfAmbiguous(issuer string) string {
+	if slices.ContainsFunc(s.rules, func(r *ruleVerifier) bool { return r.Issuer != issuer }) {
+		return issuer
+	}
+	return ""
+}
+
+// joinDistinctErrors returns the messages of errs on one line, without repetitions.
+func joinDistinctErrors(errs []error) string {
+	var messages []string
+	for _, err := range errs {
+		if !slices.Contains(messages, err.Error()) {
+			messages = append(messages, err.Error())
+		}
+	}
+	return strings.Join(messages, ". Also, ")
 }
 
 func keyFetchError(issuer string, err error) error {
@@ -292,27 +332,19 @@ func (r *ruleVerifier) explainVerifyError(err error, audiences []string) error {
 	return authErrorf("the token from issuer %s is invalid: it is malformed or not signed by any of the issuer's keys", r.Issuer)
 }
 
-// matchesClaim reports whether the claim of a verified token matches the rule.
-func (r *ruleVerifier) matchesClaim(token *oidc.IDToken) bool {
-	values := []string{token.Subject}
-	if r.Claim != "" && r.Claim != "sub" {
-		var claims map[string]any
-		if token.Claims(&claims) != nil {
-			return false
-		}
-		values = nil
-		switch v := claims[r.Claim].(type) {
-		case string:
-			values = []string{v}
-		case []any:
-			for _, item := range v {
-				if s, ok := item.(string); ok {
-					values = append(values, s)
-				}
-			}
+// matchClaim returns nil if the claims of a verified token match the rule, and the reason otherwise.
+func (r *ruleVerifier) matchClaim(subject string, claims tokenClaims) error {
+	claim, values := cmp.Or(r.Claim, "sub"), []string{subject}
+	if claim != "sub" {
+		var err error
+		if values, err = claims.trustedValues(claim); err != nil {
+			return err
 		}
 	}
-	return matchesAnyPattern(r.Values, values)
+	if !matchesAnyPattern(r.Values, values) {
+		return fmt.Errorf("no value of the %q claim matches; ask an operator to add one to a rule in admin.oidc", claim)
+	}
+	return nil
 }
 
 // parseUnverifiedClaims reads a token's claims without verifying them. Use the result only to select rules and in error

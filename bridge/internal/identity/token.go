@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -62,6 +63,9 @@ type TokenStore interface {
 type Identity struct {
 	// Name describes the credential in logs and the audit log, such as "token 12ab34cd56ef" or "certificate CN=agent".
 	Name string
+	// DisplayName adds a readable name to the subject of an identity provider's user. Users can change that name, so it
+	// must not affect permissions or impersonation. See Actor.
+	DisplayName string
 	// Qualifiers distinguish identities that have the same Name, for example by issuer. They are not for display.
 	Qualifiers []string
 	// TokenID is the ID of the token that backs the identity, if any.
@@ -73,6 +77,8 @@ type Identity struct {
 	RulesConfigKey string
 	// Role is the role of a user. It is empty for agents.
 	Role Role
+	// RoleHint explains why a rule that might grant more permissions could not be applied. It is usually empty.
+	RoleHint string
 	// Invalidated is closed when the token is revoked or expires. Sessions that use the token must then end.
 	// Invalidated is nil for
 	// credentials without a token.
@@ -99,6 +105,9 @@ func (i Identity) Subject() string {
 	hash := sha256.Sum256([]byte(strings.Join(i.Qualifiers, "\n")))
 	return i.Name + " " + hex.EncodeToString(hash[:12])
 }
+
+// Actor returns the name under which the identity's actions are recorded and shown.
+func (i Identity) Actor() string { return cmp.Or(i.DisplayName, i.Name) }
 
 // ID returns the name of the identity for logs.
 func (i Identity) ID() string { return i.Name }

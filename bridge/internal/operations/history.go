@@ -107,7 +107,7 @@ func (h *History) newRow(e operationRecord) store.Operation {
 		Verb:        e.verb,
 		Target:      e.target,
 		Mutation:    e.mutation,
-		User:        caller.User,
+		User:        caller.Actor(),
 		Execution:   caller.Execution,
 		Application: caller.Application,
 		Group:       call.GroupOf(e.ctx),

@@ -121,10 +121,19 @@ func (f OperationFilter) whereClause(after OperationCursor) (string, []any) {
 	var conditions []string
 	var args []any
 	for _, c := range []struct{ column, value string }{{"id", f.ID}, {"account", f.Account}, {"verb", f.Verb},
-		{"outcome", f.Outcome}, {"user", f.User}, {"grp", f.Group}} {
+		{"outcome", f.Outcome}, {"grp", f.Group}} {
 		if c.value != "" {
 			conditions, args = append(conditions, c.column+" = ?"), append(args, c.value)
 		}
+	}
+	if f.User != "" {
+		// The user of an identity provider is recorded as "subject SUBJECT (ADDRESS)". Either part selects the user. An
+		// unverified name is in quotes, so it never matches.
+		pattern := "subject % (" + strings.TrimSuffix(likePrefix(f.User), "%") + ")"
+		if strings.HasPrefix(f.User, "subject ") {
+			pattern = likePrefix(f.User + " ")
+		}
+		conditions, args = append(conditions, "(user = ? OR user LIKE ?)"), append(args, f.User, pattern)
 	}
 	if f.Execution != "" {
 		conditions = append(conditions, "(execution = ? OR execution LIKE ?)")

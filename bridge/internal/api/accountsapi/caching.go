@@ -64,7 +64,7 @@ func (c *CachingHandler) ReleaseAccount(ctx context.Context,
 
 // restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.
 func (c *CachingHandler) restoreKubeconfigForRelease(ctx context.Context, name string) error {
-	if err := c.RestoreKubeconfig(ctx, admin.CallerFromContext(ctx).Name, name); err != nil {
+	if err := c.RestoreKubeconfig(ctx, admin.CallerFromContext(ctx).Actor(), name); err != nil {
 		return respond.Unavailable(fmt.Errorf(
 			"account %q was not released: failed to restore its kubeconfig in Clouddriver's database: %w", name, err))
 	}

@@ -69,12 +69,12 @@ func (a *Auditor) Record(ctx context.Context, c *AccessDecision, err error) {
 	if err != nil {
 		outcome = err.Error()
 	}
-	a.log.Info("audit", "actor", caller.Name, "role", string(caller.Role), "remote", caller.remoteHost, "action",
+	a.log.Info("audit", "actor", caller.Actor(), "role", string(caller.Role), "remote", caller.remoteHost, "action",
 		c.Action, "target", c.Target, "detail", c.Detail, "outcome", outcome)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditWriteTimeout)
 	defer cancel()
 	writeErr := a.store.AddAuditEntry(ctx, store.AuditEntry{
-		Actor:   truncate.Text(caller.Name, 255),
+		Actor:   truncate.Text(caller.Actor(), 255),
 		Role:    string(caller.Role),
 		Remote:  truncate.Text(caller.remoteHost, 64),
 		Bridge:  truncate.Text(a.bridgeName, 190),

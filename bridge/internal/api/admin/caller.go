@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -40,6 +41,9 @@ func (c Caller) isOperatorOrManager() bool {
 
 // PermissionError returns a PermissionDenied error for the caller. requirement describes the permission that is needed.
 func (c Caller) PermissionError(requirement string) error {
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s; %s has the %s role", requirement, c.Name,
-		c.Role))
+	message := fmt.Sprintf("%s; %s has the %s role", requirement, c.Actor(), c.Role)
+	if c.RoleHint != "" {
+		message += ". A rule was skipped: " + c.RoleHint
+	}
+	return connect.NewError(connect.CodePermissionDenied, errors.New(message))
 }

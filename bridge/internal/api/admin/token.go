@@ -129,6 +129,9 @@ func (s *Server) requireAuth(next http.Handler) http.Handler {
 			// issuer. It was logged above.
 			code, status, err = connect.CodeUnavailable, http.StatusServiceUnavailable, errCannotVerifyToken
 		}
+		if isClaimError(err) {
+			code, status = connect.CodePermissionDenied, http.StatusForbidden
+		}
 		if errorWriter.IsSupported(r) {
 			_ = errorWriter.Write(w, r, connect.NewError(code, err))
 			return
@@ -165,7 +168,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 	default:
 		return id, errInvalidToken
 	}
-	if errors.Is(err, identity.ErrUnauthenticated) {
+	if errors.Is(err, identity.ErrUnauthenticated) && !isClaimError(err) {
 		// Log the reason, but do not reveal it to the unauthenticated caller.
 		s.opts.Log.Info("token rejected", "reason", err.Error())
 		return id, errInvalidToken
@@ -174,6 +177,12 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 		err = errInvalidToken
 	}
 	return id, err
+}
+
+// isClaimError reports whether err rejects a valid token from an identity provider because no rule grants it a role.
+func isClaimError(err error) bool {
+	var claimErr *identity.ClaimError
+	return errors.As(err, &claimErr)
 }
 
 // requireOperator restricts a handler to operators. It protects the pprof endpoints, because profiles expose memory

@@ -132,7 +132,7 @@ func (d *DynamicAccountsHandler) PutAccount(ctx context.Context, content []byte,
 		result.Code, result.Reason = CodeInvalid, err.Error()
 		return result
 	}
-	req := dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Name, Source: opts.Source,
+	req := dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Actor(), Source: opts.Source,
 		Origin: opts.Origins[definition.Name], DryRun: opts.DryRun}
 	var row store.DynamicAccount
 	created := true
@@ -204,7 +204,7 @@ func (d *DynamicAccountsHandler) TransitionAccounts(ctx context.Context, names [
 				continue
 			}
 		}
-		row, err := d.Accounts.Transition(ctx, dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Name,
+		row, err := d.Accounts.Transition(ctx, dynamic.ChangeRequest{Actor: admin.CallerFromContext(ctx).Actor(),
 			DryRun: dryRun},
 			name, kind, zone)
 		result := &adminv1.DynamicResult{Name: name}

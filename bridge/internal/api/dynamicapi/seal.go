@@ -55,9 +55,9 @@ func (d *DynamicAccountsHandler) replaceOrRestoreKubeconfigs(ctx context.Context
 			continue
 		}
 		if seal {
-			err = d.Kubeconfigs.ReplaceWithReference(ctx, admin.CallerFromContext(ctx).Name, name, history)
+			err = d.Kubeconfigs.ReplaceWithReference(ctx, admin.CallerFromContext(ctx).Actor(), name, history)
 		} else {
-			err = d.Kubeconfigs.RestoreKubeconfig(ctx, admin.CallerFromContext(ctx).Name, name)
+			err = d.Kubeconfigs.RestoreKubeconfig(ctx, admin.CallerFromContext(ctx).Actor(), name)
 		}
 		d.Audit.Record(ctx, c, err)
 		result := &adminv1.DynamicResult{Name: name, Code: CodeStateChanged}

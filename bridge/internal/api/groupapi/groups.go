@@ -53,7 +53,7 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 // ReleaseGroups resets the circuit breaker that stopped changes to groups.
 func (g *GroupsHandler) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
-	if err := g.Breaker.Reset(ctx, truncate.Text(admin.CallerFromContext(ctx).Name, 255)); err != nil {
+	if err := g.Breaker.Reset(ctx, truncate.Text(admin.CallerFromContext(ctx).Actor(), 255)); err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
@@ -66,7 +66,8 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
 		return nil, err
 	}
-	ctx = call.WithCaller(ctx, call.Caller{User: admin.CallerFromContext(ctx).Name})
+	caller := admin.CallerFromContext(ctx)
+	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
 	result, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	switch {
 	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
@@ -91,7 +92,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 // SetGroup creates or replaces a dynamic group.
 func (g *GroupsHandler) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
-	actor := admin.CallerFromContext(ctx).Name
+	actor := admin.CallerFromContext(ctx).Actor()
 	if err := toConnectError(g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, newGroupAuthorizer(ctx))); err != nil {
 		return nil, err
 	}

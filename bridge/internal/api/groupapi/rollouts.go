@@ -66,7 +66,7 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
 		return nil, err
 	}
-	ids, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Name)
+	ids, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
 	if err != nil {
 		return nil, rolloutError(err)
 	}

@@ -152,7 +152,7 @@ func (a *WavesHandler) RollbackMigration(ctx context.Context,
 
 func userFromContext(ctx context.Context) migration.User {
 	caller := admin.CallerFromContext(ctx)
-	return migration.User{Name: caller.Name, CanChange: caller.CanManage}
+	return migration.User{Name: caller.Actor(), CanChange: caller.CanManage}
 }
 
 func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResult) {

@@ -51,9 +51,9 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 	}
 	// Store the caller in both the operation and the context. The agent reads the operation, for impersonation. The
 	// operation history reads the context.
-	user := admin.CallerFromContext(ctx).Name
-	op.Caller = &linkv1.Caller{User: user}
-	ctx = call.WithCaller(ctx, call.Caller{User: user})
+	caller := admin.CallerFromContext(ctx)
+	op.Caller = &linkv1.Caller{User: caller.Name}
+	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
 	ctx, verb, target := operations.VerbAndTarget(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
 	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maxExecuteTimeout.Milliseconds()))) * time.Millisecond

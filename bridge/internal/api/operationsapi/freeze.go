@@ -119,7 +119,7 @@ func (f *FreezeHandler) FreezeAccounts(ctx context.Context,
 			Pattern:   pattern,
 			ExpiresAt: until.AsTime().UnixMilli(),
 			Reason:    reason,
-			Actor:     truncate.Text(admin.CallerFromContext(ctx).Name, 255),
+			Actor:     truncate.Text(admin.CallerFromContext(ctx).Actor(), 255),
 		})
 	}
 	if err := f.Freezes.Put(ctx, list); err != nil {

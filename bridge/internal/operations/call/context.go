@@ -1,10 +1,20 @@
 package call
 
-import "context"
+import (
+	"cmp"
+	"context"
+)
 
 // Caller identifies the user, the pipeline execution and the Spinnaker application that requested an operation, where
 // they are known. Execution is the value of Orca's header, which usually has the form "execution:stage:task".
-type Caller struct{ User, Execution, Application string }
+type Caller struct {
+	User, Execution, Application string
+	// DisplayName replaces User in records if it is set. Agents always impersonate User.
+	DisplayName string
+}
+
+// Actor returns the name under which the caller's operations are recorded.
+func (c Caller) Actor() string { return cmp.Or(c.DisplayName, c.User) }
 
 type callerKey struct{}
 

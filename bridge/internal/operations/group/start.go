@@ -22,7 +22,7 @@ func (g *Groups) newExecution(ctx context.Context, r rolloutRequest) *execution 
 	return &execution{
 		rolloutRequest: r, groups: g, agentDeadline: g.agentDeadline(r.spec), failedObjectByMember: map[string]string{},
 		journalRow: store.Rollout{
-			ID: r.id, Owner: rand.Text(), Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.User,
+			ID: r.id, Owner: rand.Text(), Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
 			ExecutionHeader: caller.Execution, PipelineExecutionID: pipelineID(caller.Execution), TaskID: r.taskID,
 			Bridge: g.BridgeName,
 		},

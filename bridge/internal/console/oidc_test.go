@@ -1,0 +1,33 @@
+package console_test
+
+import (
+	"html"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+)
+
+func TestLogin_KeepsOIDCNameAndExplainsRejections(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	c := bridgetest.NewConfig(t, d.DSN)
+	issueToken := bridgetest.AddFakeIssuer(t, c,
+		identity.TokenRule{Claim: "groups", Values: []string{"sre"}, Role: identity.RoleOperator})
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	f.WaitForReady()
+
+	client := f.logIn(issueToken("u1", map[string]any{"groups": "sre", "email": "ada@example.com",
+		"email_verified": true}))
+	if _, page := client.get("/console/"); !strings.Contains(html.UnescapeString(page), "subject u1 (ada@example.com)") {
+		t.Errorf("the session has no name:\n%s", page)
+	}
+	code, page := f.newClient().post("/console/login",
+		url.Values{"token": {issueToken("u2", map[string]any{"hasgroups": true})}})
+	if code != http.StatusForbidden || !strings.Contains(page, "group overage") {
+		t.Errorf("status %d, want 403 with the reason:\n%s", code, page)
+	}
+}
