@@ -142,6 +142,10 @@ bench-operations: bin/bench ## Benchmark concurrent operations against kubectl, 
 bench-cache: bin/bench ## Benchmark caching on fake API servers (ARGS="-run fresh -o json"; see bin/bench cache -h)
 	@bin/bench cache $(ARGS)
 
+.PHONY: bench-watchcheck
+bench-watchcheck: bin/bench ## Benchmark the cost of a watch check for a real API server (ARGS="-objects 1000")
+	@bin/bench watchcheck $(ARGS)
+
 .PHONY: bench-accounts
 bench-accounts: bin/bench ## Benchmark Clouddriver startup and memory with 2,000 accounts on fake API servers (ARGS="-accounts 200")
 	@bin/bench accounts $(ARGS)

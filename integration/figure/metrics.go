@@ -24,6 +24,11 @@ func Metrics(ctx context.Context, bridge testenv.Bridge) (map[string]float64, er
 	return scrape(ctx, bridge.Metrics, "")
 }
 
+// AgentMetrics returns an agent's metrics. The key of a metric includes its labels.
+func AgentMetrics(ctx context.Context, agent testenv.Agent) (map[string]float64, error) {
+	return scrape(ctx, agent.Metrics, "")
+}
+
 func scrape(ctx context.Context, url, token string) (map[string]float64, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/integration/cmd/bench/mainjob"
 	"github.com/fairlead/fairlead/integration/cmd/bench/operations"
 	"github.com/fairlead/fairlead/integration/cmd/bench/pipelines"
+	"github.com/fairlead/fairlead/integration/cmd/bench/watchcheck"
 )
 
 var benchmarks = []struct {
@@ -27,6 +28,7 @@ var benchmarks = []struct {
 	{"pipelines", "pipeline times and failure reasons through Orca, beside a stock account", pipelines.Run},
 	{"operations", "many operations at once beside kubectl processes", operations.Run},
 	{"cache", "the caching's figures on a fleet of fake API servers", cache.Run},
+	{"watchcheck", "the API server's cost of a watch check, beside a full list", watchcheck.Run},
 	{"accounts", "two thousand accounts: Clouddriver's start, one more, memory", accounts.Run},
 	{"groups", "one stage for two hundred clusters, beside a stage for each", groups.Run},
 	{"fleet", "two thousand agents with five thousand accounts at three bridges", fleet.Run},

@@ -39,7 +39,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	defer p.startCPUProfile("cold", 30*time.Second)()
 	before := cpuSeconds()
 	before[0] = 0 // the agent starts as a new process
-	began, sent := time.Now(), p.proxy.bytes()
+	began, sent := time.Now(), p.proxy.Bytes()
 	if err := p.env.Start(ctx, "agent", 0); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 			Baseline:    afterRaw[i] - beforeRaw[i],
 		})
 	}
-	b.Record(figure.Measurement{Description: "sent meanwhile", Value: float64(p.proxy.bytes()-sent) / mebibyte, Unit: "MiB"})
+	b.Record(figure.Measurement{Description: "sent meanwhile", Value: float64(p.proxy.Bytes()-sent) / mebibyte, Unit: "MiB"})
 	for _, component := range []string{"agent", "bridge"} {
 		if err := measureRestart(ctx, b, p, component); err != nil {
 			return err
@@ -118,7 +118,7 @@ func measureRestart(ctx context.Context, b *bench, p *fixture, component string)
 	if err := p.env.Stop(ctx, component, 0, false); err != nil {
 		return err
 	}
-	sent := p.proxy.bytes()
+	sent := p.proxy.Bytes()
 	began := time.Now()
 	if err := p.env.Start(ctx, component, 0); err != nil {
 		return err
@@ -135,11 +135,11 @@ func measureRestart(ctx context.Context, b *bench, p *fixture, component string)
 		return err
 	}
 	took := time.Since(began)
-	bytes := p.proxy.bytes() - sent
+	bytes := p.proxy.Bytes() - sent
 	if err := backoff.Sleep(ctx, idleSamplePeriod); err != nil {
 		return err
 	}
-	idle := p.proxy.bytes() - sent - bytes
+	idle := p.proxy.Bytes() - sent - bytes
 	afterBodies, afterLinks, err := p.rowsChanged(ctx)
 	if err != nil {
 		return err

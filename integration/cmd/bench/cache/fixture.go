@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	_ "github.com/go-sql-driver/mysql" // the database
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/countingproxy"
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -31,7 +32,7 @@ type fixture struct {
 	env      *testenv.Env
 	fleet    *fakekube.Fleet
 	clusters []*fakekube.Cluster
-	proxy    *countingProxy
+	proxy    *countingproxy.Proxy
 	db       *sql.DB
 	admin    adminv1connect.AdminServiceClient
 	// agentMetricsURL is the agent's metrics endpoint.
@@ -65,7 +66,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 		if p.proxy == nil {
 			return nil
 		}
-		return p.proxy.close()
+		return p.proxy.Close()
 	})
 	var declared []any
 	for i := range accounts {
@@ -96,9 +97,9 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 			config["logging"] = map[string]any{"level": "warn", "format": "text"}
 			link := config["clouddriver"].(map[string]any)
 			if p.proxy == nil {
-				p.proxy = newCountingProxy(link["grpc"].(string))
+				p.proxy = countingproxy.New(link["grpc"].(string))
 			}
-			link["grpc"] = p.proxy.address()
+			link["grpc"] = p.proxy.Address()
 			if port := p.bench.pprofPort(); port > 0 {
 				config["pprof"] = map[string]any{"enabled": true, "port": port}
 				p.agentPprofURL = "http://127.0.0.1:" + strconv.Itoa(port) + "/debug/pprof/"

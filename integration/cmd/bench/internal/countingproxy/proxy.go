@@ -1,4 +1,5 @@
-package cache
+// Package countingproxy measures the traffic between two programs.
+package countingproxy
 
 import (
 	"io"
@@ -7,11 +8,11 @@ import (
 	"sync/atomic"
 )
 
-// countingProxy forwards TCP connections and counts the bytes in both directions.
-type countingProxy struct {
+// Proxy forwards TCP connections and counts the bytes in both directions.
+type Proxy struct {
 	listener net.Listener
 	target   string
-	// bytesUp counts the bytes that agents send, and bytesDown the bytes that bridges send.
+	// bytesUp counts the bytes that clients send, and bytesDown the bytes that the target sends.
 	bytesUp, bytesDown atomic.Int64
 
 	mu    sync.Mutex
@@ -19,19 +20,21 @@ type countingProxy struct {
 	wg    sync.WaitGroup
 }
 
-func newCountingProxy(target string) *countingProxy {
+// New starts a proxy to target on a free loopback port.
+func New(target string) *Proxy {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err) // no free port on the loopback address
 	}
-	w := &countingProxy{listener: listener, target: target, conns: map[net.Conn]bool{}}
+	w := &Proxy{listener: listener, target: target, conns: map[net.Conn]bool{}}
 	w.wg.Go(w.accept)
 	return w
 }
 
-func (w *countingProxy) address() string { return w.listener.Addr().String() }
+// Address returns the address that the proxy listens on.
+func (w *Proxy) Address() string { return w.listener.Addr().String() }
 
-func (w *countingProxy) accept() {
+func (w *Proxy) accept() {
 	for {
 		client, err := w.listener.Accept()
 		if err != nil {
@@ -50,10 +53,10 @@ func (w *countingProxy) accept() {
 	}
 }
 
-// bytes returns the total number of bytes forwarded.
-func (w *countingProxy) bytes() int64 { return w.bytesUp.Load() + w.bytesDown.Load() }
+// Bytes returns the total number of bytes forwarded.
+func (w *Proxy) Bytes() int64 { return w.bytesUp.Load() + w.bytesDown.Load() }
 
-func (w *countingProxy) forward(to, from net.Conn, count *atomic.Int64) {
+func (w *Proxy) forward(to, from net.Conn, count *atomic.Int64) {
 	w.wg.Go(func() {
 		_, _ = io.Copy(to, io.TeeReader(from, countingWriter{count}))
 		_ = to.Close()
@@ -72,7 +75,8 @@ func (c countingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *countingProxy) close() error {
+// Close stops the proxy and closes its connections.
+func (w *Proxy) Close() error {
 	err := w.listener.Close()
 	w.mu.Lock()
 	for c := range w.conns {
