@@ -105,7 +105,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		CachingHandler: &accountsapi.CachingHandler{
 			Registry:          b.accountRegistry,
 			RestoreKubeconfig: b.accountScanner.RestoreIfReferenced,
-			Resync:            b.sessionService.Resync,
+			Resync:            b.sessionService.ResyncIfAttached,
+			ResyncOnPeers:     b.peerClient.Resync,
 			Log:               b.log,
 		},
 		AgentsHandler:          agentsAPI,

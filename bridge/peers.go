@@ -65,7 +65,8 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second,
 			PermitWithoutStream: true}),
 	)
-	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus)
+	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
+		b.sessionService.ResyncIfAttached)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessionService.RegisterPeer(server)
 	serveErr := make(chan error, 1)

@@ -54,6 +54,10 @@ type CatchUp struct {
 	Since   time.Time
 }
 
+// StartRelist asks the host program to list an account's resources from the API server again, and to respond with
+// Agent.Relisted.
+type StartRelist struct{ Request *linkv1.Relist }
+
 // Configure passes an account's settings from the bridge configuration to the host program. Settings is never nil. The
 // action is emitted each time the bridge accepts the account, even if the settings have not changed.
 type Configure struct {
@@ -111,6 +115,10 @@ type Declare struct {
 
 // Unassigned reports why the agent rejected a dynamic account that was assigned to it.
 type Unassigned struct{ Assigned *linkv1.Assigned }
+
+// RelistDone delivers the agent's response to Bridge.Relist. The host program must ignore a response whose ID it is not
+// waiting for.
+type RelistDone struct{ Response *linkv1.Relisted }
 
 // StoreFacts asks the host program to store the cluster information that the agent reported for an accepted account.
 type StoreFacts struct{ Facts *linkv1.Facts }
@@ -276,6 +284,8 @@ func (StartOperation) action()  {}
 func (CancelOperation) action() {}
 func (Fetch) action()           {}
 func (CatchUp) action()         {}
+func (StartRelist) action()     {}
+func (RelistDone) action()      {}
 func (Configure) action()       {}
 func (CacheBy) action()         {}
 func (Committed) action()       {}

@@ -31,6 +31,8 @@ type agentSession struct {
 	ended              bool
 	// pendingAssignmentRejections holds the unsent rejections of dynamic accounts that the bridge assigned.
 	pendingAssignmentRejections []*linkv1.Assigned
+	// pendingRelisted holds the unsent responses to Relist frames, at most one for each account.
+	pendingRelisted []*linkv1.Relisted
 }
 
 func (s *agentSession) isOpen() bool { return s != nil && s.welcome != nil && !s.ended }
@@ -111,6 +113,10 @@ func (a *Agent) ReceivedSession(now time.Time, frame *linkv1.SessionDown) {
 	case *linkv1.SessionDown_Detached:
 		if acc := a.declaredAccount(f.Detached.GetAccount()); acc != nil {
 			acc.handleDetached(a, f.Detached)
+		}
+	case *linkv1.SessionDown_Relist:
+		if a.declaredAccount(f.Relist.GetAccount()) != nil {
+			a.emit(StartRelist{Request: f.Relist})
 		}
 	case *linkv1.SessionDown_Assign:
 		a.handleAssign(f.Assign)
@@ -279,6 +285,10 @@ func (a *Agent) NextSession() *linkv1.SessionUp {
 		var rejection *linkv1.Assigned
 		rejection, s.pendingAssignmentRejections = s.pendingAssignmentRejections[0], s.pendingAssignmentRejections[1:]
 		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: rejection}}
+	case len(s.pendingRelisted) > 0 && !s.ended:
+		var response *linkv1.Relisted
+		response, s.pendingRelisted = s.pendingRelisted[0], s.pendingRelisted[1:]
+		return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{Relisted: response}}
 	case s.goodbyePending:
 		s.goodbyePending = false
 		reason := a.shutdownReason

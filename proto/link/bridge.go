@@ -109,8 +109,9 @@ type Bridge struct {
 	liveness  livenessTracker
 	expiresAt time.Time // when the session reaches its maximum age
 
-	agent *linkv1.Agent
-	ended bool
+	agent           *linkv1.Agent
+	agentCapability Capability
+	ended           bool
 	// pendingHeartbeat is the newest heartbeat that has not been echoed yet.
 	pendingHeartbeat *linkv1.Heartbeat
 	draining         bool

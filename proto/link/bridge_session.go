@@ -36,6 +36,8 @@ func (b *Bridge) ReceivedSession(now time.Time, frame *linkv1.SessionUp) {
 		b.receiveClusterInfo(f.Facts)
 	case *linkv1.SessionUp_Compared:
 		b.receiveSyncStatus(f.Compared)
+	case *linkv1.SessionUp_Relisted:
+		b.receiveRelisted(f.Relisted)
 	case *linkv1.SessionUp_Assigned:
 		b.emit(Unassigned{Assigned: f.Assigned})
 	case *linkv1.SessionUp_Heartbeat:
@@ -83,7 +85,7 @@ func (b *Bridge) receiveHello(h *linkv1.Hello) {
 
 // acceptSession responds to a valid Hello with Welcome and declares the agent's accounts.
 func (b *Bridge) acceptSession(h *linkv1.Hello) {
-	b.agent = h.GetAgent()
+	b.agent, b.agentCapability = h.GetAgent(), Capability(h.GetCapability())
 	b.liveness.reset(b.now, b.cfg.Heartbeat, b.cfg.Silence)
 	if b.cfg.Age > 0 {
 		b.expiresAt = b.now.Add(time.Duration(float64(b.cfg.Age) * (0.8 + 0.4*b.cfg.Rand.Float64())))

@@ -9,15 +9,18 @@ import "github.com/fairlead/fairlead/internal/limits"
 //	2 2026-12 agents accept dynamic accounts (Assign, Withdraw); released in 0.1.0
 //	3 2026-12 agents generate tokens for dynamic accounts on EKS, GKE and AKS
 //	4 2026-12 agents dry-run operations (Rehearsal)
+//	5 2026-12 agents list resources again for a resync (Relist)
 type Capability uint32
 
 const (
 	// Current is this build's capability.
-	Current Capability = 4
+	Current Capability = 5
 	// Dynamic is the level that an agent needs to serve dynamic accounts. Every supported agent has it.
 	Dynamic Capability = 2
 	// CloudTokens is the level that an agent needs to serve a dynamic account whose kubeconfig has an exec section.
 	CloudTokens Capability = 3
+	// Relists is the level that an agent needs to list resources again when the bridge asks.
+	Relists Capability = 5
 	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )

@@ -132,6 +132,9 @@ func (idleCluster) SetStandby(bool) {}
 // SetOtherReplicaCaches implements session.Cluster.
 func (idleCluster) SetOtherReplicaCaches(bool) {}
 
+// Relist implements session.Cluster. An idle cluster has no API server to list from.
+func (idleCluster) Relist(context.Context, cats.Type) []*linkv1.ListFailure { return nil }
+
 // ListDuration implements session.Cluster.
 func (idleCluster) ListDuration() (time.Duration, bool) { return 0, false }
 

@@ -21,6 +21,8 @@ type timingConfig struct {
 	// watchCheckInterval is how often each watch is checked against the cluster, or 0 for never.
 	// watchCheckGracePeriod is how long a check waits for a watch to deliver a change that the list has shown.
 	watchCheckInterval, watchCheckGracePeriod time.Duration
+	// relistFailureDelay is how long a relist that a user requested waits for a failing kind to recover.
+	relistFailureDelay time.Duration
 	// eventTTL is how long Events are cached.
 	eventTTL time.Duration
 	// refillDelay applies to a kind with more resources than its cacheQuota allows. It is the wait between the removal
@@ -39,8 +41,8 @@ func defaultTiming() timingConfig {
 	return timingConfig{
 		retryDelay: 500 * time.Millisecond, maxRetryDelay: 30 * time.Second,
 		denialGracePeriod: 30 * time.Second, denialRetryInterval: 2 * time.Minute,
-		watchCheckGracePeriod: 10 * time.Second,
-		debounceDelay:         300 * time.Millisecond, rediscoverInterval: 30 * time.Minute,
+		watchCheckGracePeriod: 10 * time.Second, relistFailureDelay: 3 * time.Second,
+		debounceDelay: 300 * time.Millisecond, rediscoverInterval: 30 * time.Minute,
 		listSlotTimeout: 30 * time.Second,
 		eventTTL:        2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: time.Minute,
 		authCheckDelay: 2 * time.Second, maxAuthCheckDelay: 30 * time.Second, catchUpTimeout: 3 * time.Second,

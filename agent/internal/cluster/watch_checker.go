@@ -38,7 +38,9 @@ type activeWatch struct {
 	kind      cats.Type
 	mapping   *meta.RESTMapping
 	namespace string
-	index     *versionIndex
+	// metadataOnly is set for the watches of namespace names and CRD names.
+	metadataOnly bool
+	index        *versionIndex
 	// requestRelist makes the kind's watch start again with a new list.
 	requestRelist func()
 	// checkedAt is when the watch started or its last check began. Only runCheckRound uses it after the watch started.
@@ -66,7 +68,8 @@ func newWatchChecker() *watchChecker {
 func (w *kindWatch) registerForChecks(ctx context.Context, namespace, revision string) (unregister func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	active := &activeWatch{ctx: ctx, kind: w.kind, mapping: w.mapping, namespace: namespace,
-		index: w.versionIndexes[namespace], requestRelist: w.state.progress.requestRelist, checkedAt: time.Now()}
+		metadataOnly: w.metadataOnly,
+		index:        w.versionIndexes[namespace], requestRelist: w.state.progress.requestRelist, checkedAt: time.Now()}
 	active.index.setRevision(revision)
 	checker := w.cluster.watchChecker
 	checker.mu.Lock()

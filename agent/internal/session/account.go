@@ -27,6 +27,8 @@ type accountSink struct {
 	watchCtx      context.Context
 	removed       bool
 	standby       standbyState
+	// relist is the relist that the bridge is waiting for, or nil.
+	relist *relistState
 	// hasWatchedKinds is set once the cluster has called SetWatchedKinds.
 	hasWatchedKinds bool
 	// syncedKinds has an entry for each watched kind. The value is true if the inventory holds a complete list of the
@@ -129,6 +131,7 @@ func (a *accountSink) updateRecordsNoWait(change func(now time.Time) []cats.Chan
 // Begin implements cluster.Sink.
 func (a *accountSink) Begin(t cats.Type) {
 	a.feedStateMachine(func(time.Time) {
+		a.relist.beginList(a.Inventory, t)
 		a.Inventory.Begin(t)
 		a.syncedKinds[t] = false
 		delete(a.droppedKinds, t)
@@ -166,6 +169,7 @@ func (a *accountSink) Delete(ctx context.Context, key cats.Key) error {
 func (a *accountSink) MarkSynced(t cats.Type) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Inventory.End(t) }, func(now time.Time) {
 		a.syncedKinds[t] = true
+		a.relist.completeList(a.Inventory, t)
 		a.session.stateMachine.Live(now, a.name, string(t))
 		a.reportLogicalTypesSync(now)
 	})
@@ -203,16 +207,22 @@ func (a *accountSink) SetWatchedKinds(types []cats.Type) {
 	})
 }
 
-// reportLogicalTypesSync reports to the state machine whether the rows for applications and clusters are complete.
+// hasCompleteLogicalTypes reports whether the rows for applications and clusters are complete.
 // Clouddriver calls these two types logical types, because they are derived from resources.
 //
 // The rows are complete once all built-in kinds are synced. Custom kinds are ignored, because they do not contribute to
 // these types. A custom kind may also stay unlistable forever, for example when a CRD outlives its conversion webhook.
-func (a *accountSink) reportLogicalTypesSync(now time.Time) {
+func (a *accountSink) hasCompleteLogicalTypes() bool {
 	complete := a.hasWatchedKinds
 	for kind, live := range a.syncedKinds {
 		complete = complete && (live || !kind.Native())
 	}
+	return complete
+}
+
+// reportLogicalTypesSync reports to the state machine whether the logical types are complete.
+func (a *accountSink) reportLogicalTypesSync(now time.Time) {
+	complete := a.hasCompleteLogicalTypes()
 	for _, t := range []cats.Type{cats.Applications, cats.Clusters} {
 		if complete {
 			a.session.stateMachine.Live(now, a.name, string(t))

@@ -49,6 +49,8 @@ func (s fakeCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 
 func (fakeCluster) SetOtherReplicaCaches(bool) {}
 
+func (fakeCluster) Relist(context.Context, cats.Type) []*linkv1.ListFailure { return nil }
+
 func (s fakeCluster) SetStandby(standby bool) {
 	if s.standbyCalls != nil {
 		s.standbyCalls <- standby

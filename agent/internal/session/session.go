@@ -44,6 +44,8 @@ type Cluster interface {
 	ListDuration() (duration time.Duration, ok bool)
 	// SetOtherReplicaCaches reports whether another replica caches the account, even if the watches keep running.
 	SetOtherReplicaCaches(other bool)
+	// Relist lists a kind again, or every kind if t is empty. It returns what could not be listed before ctx ended.
+	Relist(ctx context.Context, t cats.Type) []*linkv1.ListFailure
 	// CatchUp returns once the sink has received the state of a kind as of the given time.
 	CatchUp(ctx context.Context, t cats.Type, since time.Time) error
 }
@@ -408,6 +410,8 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		wg.Go(func() { s.fetch(ctx, act) })
 	case link.CatchUp:
 		wg.Go(func() { s.catchUp(act) })
+	case link.StartRelist:
+		s.startRelist(wg, act.Request)
 	case link.Note:
 		switch act.What {
 		case link.NoteAttached, link.NoteContinued:

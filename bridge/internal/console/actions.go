@@ -163,6 +163,11 @@ func resyncAccount(ctx context.Context, api adminv1connect.AdminServiceClient, a
 	if err != nil {
 		return 0, err
 	}
+	if failures := r.Msg.GetListFailures(); len(failures) > 0 {
+		return 0, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"the agent could not list %s: %s; run \"fairlead account resync\" to see all failures",
+			cmp.Or(failures[0].GetKind(), "resources"), failures[0].GetReason()))
+	}
 	for _, g := range r.Msg.GetGroups() {
 		if g.GetGaveUp() {
 			return 0, connect.NewError(connect.CodeFailedPrecondition,
@@ -171,6 +176,11 @@ func resyncAccount(ctx context.Context, api adminv1connect.AdminServiceClient, a
 		if g.GetDiffered() {
 			mismatchCount++
 		}
+	}
+	if !r.Msg.GetListed() {
+		return 0, connect.NewError(connect.CodeFailedPrecondition, errors.New(
+			"the cache matches the agent's records, but the agent is too old to list resources from the cluster; "+
+				"upgrade or restart the agent"))
 	}
 	return mismatchCount, nil
 }

@@ -66,6 +66,8 @@ func (sess *session) dispatchActions() {
 			sess.pendingActions, sess.hangup = nil, &act
 		case link.Note:
 			sess.applyEvent(act)
+		case link.RelistDone:
+			sess.continueResync(act.Response)
 		case link.Unassigned:
 			if len(sess.assignFailures) < maxPendingEvents {
 				sess.assignFailures = append(sess.assignFailures, act.Assigned)

@@ -314,20 +314,21 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 	if d.CountRows(t, "cats_v1_pod", "body LIKE '%mode%'") != 3 {
 		t.Error("checks looked at bodies although they should not")
 	}
-	groups, err := w.service.Resync(t.Context(), "a", "pod")
-	if err != nil || len(groups) < 2 {
-		t.Fatal(groups, err)
+	report, err := w.service.Resync(t.Context(), "a", "pod")
+	groups := report.GetGroups()
+	if err != nil || len(groups) < 2 || !report.GetListed() {
+		t.Fatal(report, err)
 	}
 	for _, g := range groups {
-		if g.RowGroup.Type != "pod" && g.RowGroup.RelType != "pod" || g.RetriesExhausted ||
-			g.RowsDiffered != (g.RowGroup == cats.Group{Type: "pod"}) {
+		if g.GetKind() != "pod" && g.GetLinkedKind() != "pod" || g.GetGaveUp() ||
+			g.GetDiffered() != (g.GetKind() == "pod" && g.GetLinkedKind() == "") {
 			t.Errorf("%+v", g)
 		}
 	}
 	if m.cacheDiff() != "" || d.CountRows(t, "cats_v1_pod", "body LIKE '%mode%'") != 0 {
 		t.Error("the resync has ended and bodies differ")
 	}
-	if all, err := w.service.Resync(t.Context(), "a", ""); err != nil || len(all) <= len(groups) {
+	if all, err := w.service.Resync(t.Context(), "a", ""); err != nil || len(all.GetGroups()) <= len(groups) {
 		t.Errorf("of all kinds: %v, %v", all, err)
 	}
 	for _, c := range []struct {

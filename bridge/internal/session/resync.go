@@ -10,15 +10,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/internal/catslink"
 	"github.com/fairlead/fairlead/proto/cats"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// ResyncResult is the outcome of a requested resync for one row group. RowsDiffered is true if the cached rows differed
-// from the cluster. RetriesExhausted is true if they still differed after the last retry.
-type ResyncResult struct {
-	RowGroup                       cats.Group
-	RowsDiffered, RetriesExhausted bool
-}
+// relistTimeout is how long an agent may take to list an account's resources for a resync. It leaves time for the
+// comparison within the admin API's timeout.
+const relistTimeout = 90 * time.Second
 
 // Errors returned by Resync.
 var (
@@ -31,15 +30,21 @@ var (
 
 // resyncRequest is a resync in progress that a caller is waiting for.
 type resyncRequest struct {
-	pendingRowGroups map[cats.Group]*ResyncResult
-	results          []*ResyncResult
+	kind string
+	// relistID identifies the relist that the resync is waiting for, and is 0 once the comparison has begun. relisted
+	// is the agent's response, or nil if the agent cannot relist.
+	relistID         uint64
+	relisted         *linkv1.Relisted
+	pendingRowGroups map[cats.Group]*adminv1.ResyncedGroup
+	results          []*adminv1.ResyncedGroup
 	done             chan struct{}
 	err              error
 }
 
-// Resync compares an account's cached rows, including their bodies, with the agent's records. An empty kind selects all
-// kinds. Resync waits until every row group is either in sync or has exhausted its retries.
-func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncResult, error) {
+// Resync makes the agent list an account's resources from the API server, and then compares the cached rows, including
+// their bodies, with the agent's records. An older agent only compares. An empty kind selects all kinds. Resync waits
+// until every row group that could be listed is either in sync or has exhausted its retries.
+func (s *Service) Resync(ctx context.Context, account, kind string) (*adminv1.ResyncAccountResponse, error) {
 	s.mu.Lock()
 	sess := s.cachingSessions[account]
 	s.mu.Unlock()
@@ -59,18 +64,28 @@ func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncRes
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	var list []ResyncResult
-	for _, g := range r.results {
-		list = append(list, *g)
+	switch {
+	case r.err == nil:
+		return r.report(), nil
+	case !errors.Is(r.err, errResyncTimeout):
+		return nil, r.err
+	case r.relistID != 0:
+		return nil, fmt.Errorf("%w while the agent was listing resources; check the agent's log", r.err)
 	}
-	if errors.Is(r.err, errResyncTimeout) {
-		return list, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them", r.err, len(r.pendingRowGroups),
-			firstRowGroupName(r.pendingRowGroups))
-	}
-	return list, r.err
+	return nil, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them",
+		r.err, len(r.pendingRowGroups), firstRowGroupName(r.pendingRowGroups))
 }
 
-func firstRowGroupName(pending map[cats.Group]*ResyncResult) string {
+// ResyncIfAttached is like Resync, but returns a nil response and no error if this bridge does not cache the account.
+func (s *Service) ResyncIfAttached(ctx context.Context, account, kind string) (*adminv1.ResyncAccountResponse, error) {
+	response, err := s.Resync(ctx, account, kind)
+	if errors.Is(err, ErrNotAttached) {
+		return nil, nil
+	}
+	return response, err
+}
+
+func firstRowGroupName(pending map[cats.Group]*adminv1.ResyncedGroup) string {
 	names := make([]string, 0, len(pending))
 	for g := range pending {
 		names = append(names, rowGroupName(catslink.GroupToProto(g)))
@@ -89,27 +104,60 @@ func (sess *session) beginResync(account, kind string) (r *resyncRequest, err er
 			err = ErrNotAttached
 			return
 		}
-		groups := sess.stateMachine.Recheck(now, account, kind)
-		if len(groups) == 0 {
-			err = ErrKindNotCached
-			return
-		}
-		r = &resyncRequest{pendingRowGroups: map[cats.Group]*ResyncResult{}, done: make(chan struct{})}
-		for _, g := range groups {
-			key := catslink.GroupFromProto(g)
-			r.pendingRowGroups[key] = &ResyncResult{RowGroup: key}
-		}
+		sess.lastRelistID++
+		r = &resyncRequest{kind: kind, relistID: sess.lastRelistID, done: make(chan struct{}),
+			pendingRowGroups: map[cats.Group]*adminv1.ResyncedGroup{}}
 		sess.resyncs[account] = r
+		if !sess.stateMachine.Relist(now, &linkv1.Relist{Account: account, Id: r.relistID, Type: kind,
+			TimeoutMs: uint32(relistTimeout.Milliseconds())}) {
+			sess.beginComparison(now, account, r)
+		}
 	})
 	return r, err
 }
 
-func (sess *session) abortResync(account string, r *resyncRequest, err error) {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	if sess.resyncs[account] == r {
-		sess.finishResync(account, err)
+// continueResync begins the comparison of the resync that is waiting for relisted, if there is one. The caller holds
+// the session lock.
+func (sess *session) continueResync(relisted *linkv1.Relisted) {
+	if r := sess.resyncs[relisted.GetAccount()]; r != nil && r.relistID != 0 && r.relistID == relisted.GetId() {
+		r.relisted = relisted
+		sess.beginComparison(time.Now(), relisted.GetAccount(), r)
 	}
+}
+
+// beginComparison requests a comparison of the resync's row groups. The caller holds the session lock.
+func (sess *session) beginComparison(now time.Time, account string, r *resyncRequest) {
+	r.relistID = 0
+	groups := sess.stateMachine.Recheck(now, account, r.kind)
+	skipped := skippedTypes(r.relisted)
+	for _, g := range groups {
+		if skipped[g.GetType()] || skipped[g.GetRelType()] {
+			continue
+		}
+		// The changes from a list reach the database before the comparison, which therefore cannot see them.
+		changed := g.GetRelType() == "" && slices.Contains(r.relisted.GetChangedTypes(), g.GetType())
+		r.pendingRowGroups[catslink.GroupFromProto(g)] = &adminv1.ResyncedGroup{Kind: g.GetType(),
+			LinkedKind: g.GetRelType(), Differed: changed}
+	}
+	switch {
+	case len(groups) == 0 && len(r.relisted.GetFailures()) == 0:
+		sess.finishResync(account, ErrKindNotCached)
+	case len(r.pendingRowGroups) == 0:
+		sess.finishResync(account, nil)
+	}
+}
+
+// abortResync ends a resync that no caller waits for anymore. The lists and the comparison continue.
+func (sess *session) abortResync(account string, r *resyncRequest, err error) {
+	sess.updateStateMachine(func(now time.Time) {
+		if sess.resyncs[account] != r {
+			return
+		}
+		if r.relistID != 0 {
+			sess.stateMachine.Recheck(now, account, r.kind)
+		}
+		sess.finishResync(account, err)
+	})
 }
 
 // finishResync completes the account's resync, if there is one. The caller holds the session lock.
@@ -134,9 +182,9 @@ func (sess *session) updateResync(n link.Note) {
 		sess.finishResync(n.Account, ErrDetached)
 	case g == nil:
 	case n.What == link.NoteDiffers:
-		g.RowsDiffered = true
+		g.Differed = true
 	case n.What == link.NoteChecked:
-		g.RetriesExhausted = n.Reason != "agreed"
+		g.GaveUp = n.Reason != "agreed"
 		r.results = append(r.results, g)
 		if delete(r.pendingRowGroups, key); len(r.pendingRowGroups) == 0 {
 			sess.finishResync(n.Account, nil)

@@ -81,6 +81,8 @@ type session struct {
 	// started, by account.
 	attachEpochs map[string]uint64
 	resyncs      map[string]*resyncRequest
+	// lastRelistID is the ID of the last linkv1.Relist frame.
+	lastRelistID uint64
 	// rowGroupsInSync records, per account, whether each row group matches the cluster.
 	rowGroupsInSync  map[string]map[cats.Group]bool
 	acceptedAccounts map[string]bool

@@ -162,6 +162,11 @@ func (m *simulatedAgent) connect(ctx context.Context) {
 				m.fetch(act)
 			case link.CatchUp: // The records are always up to date.
 				m.step(func(now time.Time) { m.machine.CaughtUp(now, act.Account, act.Type, act.Since) })
+			case link.StartRelist:
+				m.step(func(now time.Time) {
+					m.machine.Relisted(now, &linkv1.Relisted{Account: act.Request.GetAccount(),
+						Id: act.Request.GetId()})
+				})
 			case link.Disconnect:
 				return
 			case link.Note:

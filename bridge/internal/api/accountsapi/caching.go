@@ -2,9 +2,9 @@ package accountsapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -38,9 +37,12 @@ type CachingHandler struct {
 	// RestoreKubeconfig writes an account's kubeconfig back to Clouddriver's storage, if it was replaced by a
 	// reference.
 	RestoreKubeconfig func(ctx context.Context, who, name string) error
-	// Resync compares the cached rows of an account with its agent's records.
-	Resync func(ctx context.Context, account, kind string) ([]session.ResyncResult, error)
-	Log    *slog.Logger
+	// Resync resyncs an account on this bridge, and ResyncOnPeers on one of the named bridges. Both return a nil
+	// response if they find no bridge that caches the account.
+	Resync        func(ctx context.Context, account, kind string) (*adminv1.ResyncAccountResponse, error)
+	ResyncOnPeers func(ctx context.Context, bridges []string, account, kind string) (*adminv1.ResyncAccountResponse,
+		error)
+	Log *slog.Logger
 }
 
 // ReleaseAccount returns an account to Clouddriver's built-in provider.
@@ -111,28 +113,32 @@ func (c *CachingHandler) ResyncAccount(ctx context.Context,
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, resyncTimeout)
 	defer cancel()
-	results, err := c.Resync(ctx, name, kind)
-	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(results),
+	response, err := c.resyncOnCachingBridge(ctx, name, kind)
+	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(response.GetGroups()),
+		"listed", response.GetListed(), "list_failures", len(response.GetListFailures()),
 		"took", time.Since(start).Round(time.Millisecond).String(), "error", errorMessage(err))
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("account %q: %w", name, err))
 	}
-	groups := make([]*adminv1.ResyncedGroup, len(results))
-	for i, g := range results {
-		groups[i] = &adminv1.ResyncedGroup{
-			Kind:       string(g.RowGroup.Type),
-			LinkedKind: string(g.RowGroup.RelType),
-			Differed:   g.RowsDiffered,
-			GaveUp:     g.RetriesExhausted,
-		}
-	}
-	slices.SortFunc(groups, func(a, b *adminv1.ResyncedGroup) int {
-		return strings.Compare(a.GetKind()+" "+a.GetLinkedKind(), b.GetKind()+" "+b.GetLinkedKind())
-	})
-	return connect.NewResponse(&adminv1.ResyncAccountResponse{Groups: groups}), nil
+	return connect.NewResponse(response), nil
 }
 
-// validateResync returns an error with a suggested fix if this bridge cannot resync the account.
+// resyncOnCachingBridge resyncs an account on the bridge that caches it. A session on this bridge does not imply that,
+// because the session may belong to a standby replica.
+func (c *CachingHandler) resyncOnCachingBridge(ctx context.Context, name,
+	kind string) (*adminv1.ResyncAccountResponse, error) {
+	response, err := c.Resync(ctx, name, kind)
+	if response == nil && err == nil {
+		account, _ := c.Registry.Get(name)
+		response, err = c.ResyncOnPeers(ctx, account.OtherBridges, name, kind)
+	}
+	if response == nil && err == nil {
+		err = errors.New("no agent is caching the account yet; a resync starts automatically when one does")
+	}
+	return response, err
+}
+
+// validateResync returns an error with a suggested fix if the account cannot be resynced.
 func (c *CachingHandler) validateResync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,
@@ -151,12 +157,8 @@ func (c *CachingHandler) validateResync(name, kind string) error {
 	switch {
 	case !found:
 		return accountNotFoundError(name)
-	case len(account.LocalSessionIDs) > 0:
+	case account.IsConnected():
 		return nil
-	case len(account.OtherBridges) > 0:
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("account %q is served by another bridge (%v); select that bridge with --bridge", name,
-				account.OtherBridges[0]))
 	}
 	return connect.NewError(connect.CodeFailedPrecondition,
 		fmt.Errorf("account %q is disconnected and cannot be resynced now; a resync starts automatically when its agent reconnects", name))

@@ -7,5 +7,5 @@
 // cancellation, and retrieving a result by its ID after a bridge or relay was lost.
 //
 // Server exposes only the sessions of its own bridge, so a frame is relayed at most once. It also reports the cache
-// status of its accounts, which is not stored in the database.
+// status of its accounts, which is not stored in the database, and resyncs them for other bridges.
 package peer

@@ -110,7 +110,8 @@ func (n *testBridge) listen(address string) {
 	n.address = listener.Addr().String()
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(n.authority.PeerServerConfig(n.name))),
 		grpc.WaitForHandlers(true))
-	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil })
+	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil },
+		nil)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	resultCh := make(chan error, 1)
 	go func() { resultCh <- server.Serve(listener) }()

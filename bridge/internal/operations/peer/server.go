@@ -21,6 +21,7 @@ type Server struct {
 	router     *operations.Router
 	sessions   LocalSessions
 	kindStatus KindStatusFunc
+	resync     ResyncFunc
 	readerWG   sync.WaitGroup
 }
 
@@ -31,8 +32,8 @@ type LocalSessions interface {
 
 // NewServer returns a Server. The Server does not authenticate callers, so the listener's TLS configuration must do
 // that.
-func NewServer(router *operations.Router, sessions LocalSessions, kinds KindStatusFunc) *Server {
-	return &Server{router: router, sessions: sessions, kindStatus: kinds}
+func NewServer(router *operations.Router, sessions LocalSessions, kinds KindStatusFunc, resync ResyncFunc) *Server {
+	return &Server{router: router, sessions: sessions, kindStatus: kinds, resync: resync}
 }
 
 // Close waits for the goroutines that Relay has started. The gRPC server must be stopped first.

@@ -95,7 +95,7 @@ func (x Close_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Close_Code.Descriptor instead.
 func (Close_Code) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type Outcome_State int32
@@ -158,7 +158,7 @@ func (x Outcome_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_State.Descriptor instead.
 func (Outcome_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type Cause_Type int32
@@ -231,7 +231,7 @@ func (x Cause_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Cause_Type.Descriptor instead.
 func (Cause_Type) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56, 0}
 }
 
 type Failure_Cause int32
@@ -290,7 +290,7 @@ func (x Failure_Cause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failure_Cause.Descriptor instead.
 func (Failure_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56, 0}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58, 0}
 }
 
 // SessionUp is a frame from the agent on the session stream. The first frame is Hello, preceded by a Proof if the
@@ -308,6 +308,7 @@ type SessionUp struct {
 	//	*SessionUp_Compared
 	//	*SessionUp_Metrics
 	//	*SessionUp_Assigned
+	//	*SessionUp_Relisted
 	Frame         isSessionUp_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -431,6 +432,15 @@ func (x *SessionUp) GetAssigned() *Assigned {
 	return nil
 }
 
+func (x *SessionUp) GetRelisted() *Relisted {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionUp_Relisted); ok {
+			return x.Relisted
+		}
+	}
+	return nil
+}
+
 type isSessionUp_Frame interface {
 	isSessionUp_Frame()
 }
@@ -471,6 +481,10 @@ type SessionUp_Assigned struct {
 	Assigned *Assigned `protobuf:"bytes,9,opt,name=assigned,proto3,oneof"`
 }
 
+type SessionUp_Relisted struct {
+	Relisted *Relisted `protobuf:"bytes,10,opt,name=relisted,proto3,oneof"`
+}
+
 func (*SessionUp_Hello) isSessionUp_Frame() {}
 
 func (*SessionUp_Accounts) isSessionUp_Frame() {}
@@ -489,6 +503,8 @@ func (*SessionUp_Metrics) isSessionUp_Frame() {}
 
 func (*SessionUp_Assigned) isSessionUp_Frame() {}
 
+func (*SessionUp_Relisted) isSessionUp_Frame() {}
+
 // SessionDown is a frame from the bridge on the session stream. The first frame is Welcome or Close, preceded by a
 // Challenge if the agent requested one.
 type SessionDown struct {
@@ -506,6 +522,7 @@ type SessionDown struct {
 	//	*SessionDown_Survey
 	//	*SessionDown_Assign
 	//	*SessionDown_Withdraw
+	//	*SessionDown_Relist
 	Frame         isSessionDown_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -647,6 +664,15 @@ func (x *SessionDown) GetWithdraw() *Withdraw {
 	return nil
 }
 
+func (x *SessionDown) GetRelist() *Relist {
+	if x != nil {
+		if x, ok := x.Frame.(*SessionDown_Relist); ok {
+			return x.Relist
+		}
+	}
+	return nil
+}
+
 type isSessionDown_Frame interface {
 	isSessionDown_Frame()
 }
@@ -695,6 +721,10 @@ type SessionDown_Withdraw struct {
 	Withdraw *Withdraw `protobuf:"bytes,11,opt,name=withdraw,proto3,oneof"`
 }
 
+type SessionDown_Relist struct {
+	Relist *Relist `protobuf:"bytes,12,opt,name=relist,proto3,oneof"`
+}
+
 func (*SessionDown_Welcome) isSessionDown_Frame() {}
 
 func (*SessionDown_Verdict) isSessionDown_Frame() {}
@@ -716,6 +746,8 @@ func (*SessionDown_Survey) isSessionDown_Frame() {}
 func (*SessionDown_Assign) isSessionDown_Frame() {}
 
 func (*SessionDown_Withdraw) isSessionDown_Frame() {}
+
+func (*SessionDown_Relist) isSessionDown_Frame() {}
 
 // Challenge authenticates the bridge to the agent, and asks the agent to prove possession of its certificate. It is
 // used when a proxy terminates TLS.
@@ -2742,6 +2774,159 @@ func (x *Survey) GetGroups() []*Group {
 	return nil
 }
 
+// Relist asks an agent with capability 5 to list an attached account's resources from the API server again. It replaces
+// an earlier Relist of the account.
+type Relist struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// Identifies the request within the session.
+	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// Clouddriver's table type, such as "pod". Empty for every kind.
+	Type string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	// The agent responds after this time at the latest, and reports unfinished lists as failures.
+	TimeoutMs     uint32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relist) Reset() {
+	*x = Relist{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relist) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relist) ProtoMessage() {}
+
+func (x *Relist) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relist.ProtoReflect.Descriptor instead.
+func (*Relist) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Relist) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Relist) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Relist) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Relist) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+// Relisted is the response to a Relist. The agent's records already include the listed resources.
+type Relisted struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Id      uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The resources that could not be listed. An entry without a type and a namespace means that API discovery failed.
+	Failures []*ListFailure `protobuf:"bytes,3,rep,name=failures,proto3" json:"failures,omitempty"`
+	// The types whose rows the lists changed.
+	ChangedTypes []string `protobuf:"bytes,4,rep,name=changed_types,json=changedTypes,proto3" json:"changed_types,omitempty"`
+	// The types that cannot be compared until a failed list succeeds.
+	IncompleteTypes []string `protobuf:"bytes,5,rep,name=incomplete_types,json=incompleteTypes,proto3" json:"incomplete_types,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Relisted) Reset() {
+	*x = Relisted{}
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relisted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relisted) ProtoMessage() {}
+
+func (x *Relisted) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relisted.ProtoReflect.Descriptor instead.
+func (*Relisted) Descriptor() ([]byte, []int) {
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Relisted) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Relisted) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Relisted) GetFailures() []*ListFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+func (x *Relisted) GetChangedTypes() []string {
+	if x != nil {
+		return x.ChangedTypes
+	}
+	return nil
+}
+
+func (x *Relisted) GetIncompleteTypes() []string {
+	if x != nil {
+		return x.IncompleteTypes
+	}
+	return nil
+}
+
 // Detached ends this session's responsibility for caching an account.
 type Detached struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2754,7 +2939,7 @@ type Detached struct {
 
 func (x *Detached) Reset() {
 	*x = Detached{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2951,7 @@ func (x *Detached) String() string {
 func (*Detached) ProtoMessage() {}
 
 func (x *Detached) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[28]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2964,7 @@ func (x *Detached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detached.ProtoReflect.Descriptor instead.
 func (*Detached) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Detached) GetAccount() string {
@@ -2816,7 +3001,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +3013,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[29]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +3026,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Drain) GetGraceMs() uint32 {
@@ -2877,7 +3062,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +3074,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[30]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +3087,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Close) GetCode() Close_Code {
@@ -2945,7 +3130,7 @@ type InventoryUp struct {
 
 func (x *InventoryUp) Reset() {
 	*x = InventoryUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3142,7 @@ func (x *InventoryUp) String() string {
 func (*InventoryUp) ProtoMessage() {}
 
 func (x *InventoryUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[31]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3155,7 @@ func (x *InventoryUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryUp.ProtoReflect.Descriptor instead.
 func (*InventoryUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *InventoryUp) GetAccount() string {
@@ -3060,7 +3245,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3072,7 +3257,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[32]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3085,7 +3270,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Batch) GetChanges() []*Change {
@@ -3111,7 +3296,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3308,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[33]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3321,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -3225,7 +3410,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3422,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[34]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3435,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Key) GetType() string {
@@ -3285,7 +3470,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3482,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[35]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3495,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Row) GetKey() *Key {
@@ -3338,7 +3523,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3350,7 +3535,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[36]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3363,7 +3548,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Link) GetFrom() *Key {
@@ -3391,7 +3576,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3588,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[37]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3416,7 +3601,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Group) GetType() string {
@@ -3446,7 +3631,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3643,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[38]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3656,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Digest) GetGroup() *Group {
@@ -3509,7 +3694,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3521,7 +3706,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[39]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3534,7 +3719,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Page) GetGroup() *Group {
@@ -3578,7 +3763,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3590,7 +3775,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[40]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3603,7 +3788,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Entry) GetKey() string {
@@ -3637,7 +3822,7 @@ type InventoryDown struct {
 
 func (x *InventoryDown) Reset() {
 	*x = InventoryDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3834,7 @@ func (x *InventoryDown) String() string {
 func (*InventoryDown) ProtoMessage() {}
 
 func (x *InventoryDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[41]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3847,7 @@ func (x *InventoryDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryDown.ProtoReflect.Descriptor instead.
 func (*InventoryDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InventoryDown) GetFrame() isInventoryDown_Frame {
@@ -3763,7 +3948,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +3960,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[42]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +3973,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Ack) GetAccount() string {
@@ -3822,7 +4007,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4019,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[43]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4032,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Credit) GetBytes() uint64 {
@@ -3875,7 +4060,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +4072,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[44]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +4085,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Verdict) GetAccount() string {
@@ -3958,7 +4143,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3970,7 +4155,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[45]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3983,7 +4168,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Want) GetAccount() string {
@@ -4028,7 +4213,7 @@ type Rejected struct {
 
 func (x *Rejected) Reset() {
 	*x = Rejected{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4040,7 +4225,7 @@ func (x *Rejected) String() string {
 func (*Rejected) ProtoMessage() {}
 
 func (x *Rejected) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[46]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4053,7 +4238,7 @@ func (x *Rejected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejected.ProtoReflect.Descriptor instead.
 func (*Rejected) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Rejected) GetAccount() string {
@@ -4109,7 +4294,7 @@ type OperationDown struct {
 
 func (x *OperationDown) Reset() {
 	*x = OperationDown{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4306,7 @@ func (x *OperationDown) String() string {
 func (*OperationDown) ProtoMessage() {}
 
 func (x *OperationDown) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[47]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4319,7 @@ func (x *OperationDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDown.ProtoReflect.Descriptor instead.
 func (*OperationDown) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *OperationDown) GetId() string {
@@ -4237,7 +4422,7 @@ type Start struct {
 
 func (x *Start) Reset() {
 	*x = Start{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4434,7 @@ func (x *Start) String() string {
 func (*Start) ProtoMessage() {}
 
 func (x *Start) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[48]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4447,7 @@ func (x *Start) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Start.ProtoReflect.Descriptor instead.
 func (*Start) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Start) GetAccount() string {
@@ -4316,7 +4501,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4328,7 +4513,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[49]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4341,7 +4526,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Cancel) GetReason() string {
@@ -4359,7 +4544,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4371,7 +4556,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[50]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4384,7 +4569,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
 }
 
 // OperationUp is a frame from the agent about one operation.
@@ -4402,7 +4587,7 @@ type OperationUp struct {
 
 func (x *OperationUp) Reset() {
 	*x = OperationUp{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4414,7 +4599,7 @@ func (x *OperationUp) String() string {
 func (*OperationUp) ProtoMessage() {}
 
 func (x *OperationUp) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[51]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4612,7 @@ func (x *OperationUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUp.ProtoReflect.Descriptor instead.
 func (*OperationUp) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OperationUp) GetId() string {
@@ -4489,7 +4674,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4686,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[52]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4699,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Output) GetOffset() uint64 {
@@ -4561,7 +4746,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4573,7 +4758,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[53]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4586,7 +4771,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Outcome) GetState() Outcome_State {
@@ -4692,7 +4877,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +4889,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[54]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +4902,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Cause) GetType() Cause_Type {
@@ -4791,7 +4976,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4803,7 +4988,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[55]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4816,7 +5001,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Effect) GetResource() string {
@@ -4864,7 +5049,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4876,7 +5061,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[56]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4889,7 +5074,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Failure) GetCause() Failure_Cause {
@@ -4958,7 +5143,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4970,7 +5155,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[57]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +5168,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Operation) GetOperation() isOperation_Operation {
@@ -5255,7 +5440,7 @@ type Rehearsal struct {
 
 func (x *Rehearsal) Reset() {
 	*x = Rehearsal{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5267,7 +5452,7 @@ func (x *Rehearsal) String() string {
 func (*Rehearsal) ProtoMessage() {}
 
 func (x *Rehearsal) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[58]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5280,7 +5465,7 @@ func (x *Rehearsal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
 func (*Rehearsal) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Rehearsal) GetOperation() *Operation {
@@ -5303,7 +5488,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5315,7 +5500,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[59]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5328,7 +5513,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Caller) GetUser() string {
@@ -5368,7 +5553,7 @@ type Get struct {
 
 func (x *Get) Reset() {
 	*x = Get{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5380,7 +5565,7 @@ func (x *Get) String() string {
 func (*Get) ProtoMessage() {}
 
 func (x *Get) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[60]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5393,7 +5578,7 @@ func (x *Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Get.ProtoReflect.Descriptor instead.
 func (*Get) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Get) GetKind() string {
@@ -5463,7 +5648,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5475,7 +5660,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[61]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5488,7 +5673,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *List) GetKinds() []string {
@@ -5552,7 +5737,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5564,7 +5749,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[62]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5577,7 +5762,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Apply) GetManifests() []byte {
@@ -5643,7 +5828,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5840,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[63]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5853,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Create) GetManifests() []byte {
@@ -5719,7 +5904,7 @@ type Replace struct {
 
 func (x *Replace) Reset() {
 	*x = Replace{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5916,7 @@ func (x *Replace) String() string {
 func (*Replace) ProtoMessage() {}
 
 func (x *Replace) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[64]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5929,7 @@ func (x *Replace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replace.ProtoReflect.Descriptor instead.
 func (*Replace) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Replace) GetManifests() []byte {
@@ -5796,7 +5981,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +5993,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[65]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6006,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Delete) GetKind() string {
@@ -5907,7 +6092,7 @@ type Logs struct {
 
 func (x *Logs) Reset() {
 	*x = Logs{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6104,7 @@ func (x *Logs) String() string {
 func (*Logs) ProtoMessage() {}
 
 func (x *Logs) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[66]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6117,7 @@ func (x *Logs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Logs.ProtoReflect.Descriptor instead.
 func (*Logs) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Logs) GetKind() string {
@@ -6028,7 +6213,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6225,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[67]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6238,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Scale) GetKind() string {
@@ -6116,7 +6301,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +6313,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[68]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +6326,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Patch) GetKind() string {
@@ -6207,7 +6392,7 @@ type RolloutHistory struct {
 
 func (x *RolloutHistory) Reset() {
 	*x = RolloutHistory{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6219,7 +6404,7 @@ func (x *RolloutHistory) String() string {
 func (*RolloutHistory) ProtoMessage() {}
 
 func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[69]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6232,7 +6417,7 @@ func (x *RolloutHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutHistory.ProtoReflect.Descriptor instead.
 func (*RolloutHistory) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RolloutHistory) GetKind() string {
@@ -6277,7 +6462,7 @@ type RolloutUndo struct {
 
 func (x *RolloutUndo) Reset() {
 	*x = RolloutUndo{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6289,7 +6474,7 @@ func (x *RolloutUndo) String() string {
 func (*RolloutUndo) ProtoMessage() {}
 
 func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[70]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6302,7 +6487,7 @@ func (x *RolloutUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutUndo.ProtoReflect.Descriptor instead.
 func (*RolloutUndo) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RolloutUndo) GetKind() string {
@@ -6345,7 +6530,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6542,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[71]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6555,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Rollout) GetKind() string {
@@ -6408,7 +6593,7 @@ type Top struct {
 
 func (x *Top) Reset() {
 	*x = Top{}
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +6605,7 @@ func (x *Top) String() string {
 func (*Top) ProtoMessage() {}
 
 func (x *Top) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_link_v1_link_proto_msgTypes[72]
+	mi := &file_fairlead_link_v1_link_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +6618,7 @@ func (x *Top) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Top.ProtoReflect.Descriptor instead.
 func (*Top) Descriptor() ([]byte, []int) {
-	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_link_v1_link_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Top) GetNamespace() string {
@@ -6468,7 +6653,7 @@ var File_fairlead_link_v1_link_proto protoreflect.FileDescriptor
 
 const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\x80\x04\n" +
+	"\x1bfairlead/link/v1/link.proto\x12\x10fairlead.link.v1\"\xba\x04\n" +
 	"\tSessionUp\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.fairlead.link.v1.HelloH\x00R\x05hello\x128\n" +
 	"\baccounts\x18\x02 \x01(\v2\x1a.fairlead.link.v1.AccountsH\x00R\baccounts\x12/\n" +
@@ -6478,8 +6663,10 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x05proof\x18\x06 \x01(\v2\x17.fairlead.link.v1.ProofH\x00R\x05proof\x128\n" +
 	"\bcompared\x18\a \x01(\v2\x1a.fairlead.link.v1.ComparedH\x00R\bcompared\x125\n" +
 	"\ametrics\x18\b \x01(\v2\x19.fairlead.link.v1.MetricsH\x00R\ametrics\x128\n" +
-	"\bassigned\x18\t \x01(\v2\x1a.fairlead.link.v1.AssignedH\x00R\bassignedB\a\n" +
-	"\x05frame\"\xfd\x04\n" +
+	"\bassigned\x18\t \x01(\v2\x1a.fairlead.link.v1.AssignedH\x00R\bassigned\x128\n" +
+	"\brelisted\x18\n" +
+	" \x01(\v2\x1a.fairlead.link.v1.RelistedH\x00R\brelistedB\a\n" +
+	"\x05frame\"\xb1\x05\n" +
 	"\vSessionDown\x125\n" +
 	"\awelcome\x18\x01 \x01(\v2\x19.fairlead.link.v1.WelcomeH\x00R\awelcome\x12<\n" +
 	"\averdict\x18\x02 \x01(\v2 .fairlead.link.v1.AccountVerdictH\x00R\averdict\x128\n" +
@@ -6492,7 +6679,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06survey\x18\t \x01(\v2\x18.fairlead.link.v1.SurveyH\x00R\x06survey\x122\n" +
 	"\x06assign\x18\n" +
 	" \x01(\v2\x18.fairlead.link.v1.AssignH\x00R\x06assign\x128\n" +
-	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdrawB\a\n" +
+	"\bwithdraw\x18\v \x01(\v2\x1a.fairlead.link.v1.WithdrawH\x00R\bwithdraw\x122\n" +
+	"\x06relist\x18\f \x01(\v2\x18.fairlead.link.v1.RelistH\x00R\x06relistB\a\n" +
 	"\x05frame\"}\n" +
 	"\tChallenge\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x18\n" +
@@ -6669,7 +6857,19 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06Survey\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
-	"\x06groups\x18\x03 \x03(\v2\x17.fairlead.link.v1.GroupR\x06groups\"R\n" +
+	"\x06groups\x18\x03 \x03(\v2\x17.fairlead.link.v1.GroupR\x06groups\"e\n" +
+	"\x06Relist\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x04 \x01(\rR\ttimeoutMs\"\xbf\x01\n" +
+	"\bRelisted\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x129\n" +
+	"\bfailures\x18\x03 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\bfailures\x12#\n" +
+	"\rchanged_types\x18\x04 \x03(\tR\fchangedTypes\x12)\n" +
+	"\x10incomplete_types\x18\x05 \x03(\tR\x0fincompleteTypes\"R\n" +
 	"\bDetached\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
@@ -6991,7 +7191,7 @@ func file_fairlead_link_v1_link_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_link_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_fairlead_link_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(Close_Code)(0),         // 0: fairlead.link.v1.Close.Code
 	(Outcome_State)(0),      // 1: fairlead.link.v1.Outcome.State
@@ -7025,53 +7225,55 @@ var file_fairlead_link_v1_link_proto_goTypes = []any{
 	(*Withdraw)(nil),        // 29: fairlead.link.v1.Withdraw
 	(*Attached)(nil),        // 30: fairlead.link.v1.Attached
 	(*Survey)(nil),          // 31: fairlead.link.v1.Survey
-	(*Detached)(nil),        // 32: fairlead.link.v1.Detached
-	(*Drain)(nil),           // 33: fairlead.link.v1.Drain
-	(*Close)(nil),           // 34: fairlead.link.v1.Close
-	(*InventoryUp)(nil),     // 35: fairlead.link.v1.InventoryUp
-	(*Batch)(nil),           // 36: fairlead.link.v1.Batch
-	(*Change)(nil),          // 37: fairlead.link.v1.Change
-	(*Key)(nil),             // 38: fairlead.link.v1.Key
-	(*Row)(nil),             // 39: fairlead.link.v1.Row
-	(*Link)(nil),            // 40: fairlead.link.v1.Link
-	(*Group)(nil),           // 41: fairlead.link.v1.Group
-	(*Digest)(nil),          // 42: fairlead.link.v1.Digest
-	(*Page)(nil),            // 43: fairlead.link.v1.Page
-	(*Entry)(nil),           // 44: fairlead.link.v1.Entry
-	(*InventoryDown)(nil),   // 45: fairlead.link.v1.InventoryDown
-	(*Ack)(nil),             // 46: fairlead.link.v1.Ack
-	(*Credit)(nil),          // 47: fairlead.link.v1.Credit
-	(*Verdict)(nil),         // 48: fairlead.link.v1.Verdict
-	(*Want)(nil),            // 49: fairlead.link.v1.Want
-	(*Rejected)(nil),        // 50: fairlead.link.v1.Rejected
-	(*OperationDown)(nil),   // 51: fairlead.link.v1.OperationDown
-	(*Start)(nil),           // 52: fairlead.link.v1.Start
-	(*Cancel)(nil),          // 53: fairlead.link.v1.Cancel
-	(*Received)(nil),        // 54: fairlead.link.v1.Received
-	(*OperationUp)(nil),     // 55: fairlead.link.v1.OperationUp
-	(*Output)(nil),          // 56: fairlead.link.v1.Output
-	(*Outcome)(nil),         // 57: fairlead.link.v1.Outcome
-	(*Cause)(nil),           // 58: fairlead.link.v1.Cause
-	(*Effect)(nil),          // 59: fairlead.link.v1.Effect
-	(*Failure)(nil),         // 60: fairlead.link.v1.Failure
-	(*Operation)(nil),       // 61: fairlead.link.v1.Operation
-	(*Rehearsal)(nil),       // 62: fairlead.link.v1.Rehearsal
-	(*Caller)(nil),          // 63: fairlead.link.v1.Caller
-	(*Get)(nil),             // 64: fairlead.link.v1.Get
-	(*List)(nil),            // 65: fairlead.link.v1.List
-	(*Apply)(nil),           // 66: fairlead.link.v1.Apply
-	(*Create)(nil),          // 67: fairlead.link.v1.Create
-	(*Replace)(nil),         // 68: fairlead.link.v1.Replace
-	(*Delete)(nil),          // 69: fairlead.link.v1.Delete
-	(*Logs)(nil),            // 70: fairlead.link.v1.Logs
-	(*Scale)(nil),           // 71: fairlead.link.v1.Scale
-	(*Patch)(nil),           // 72: fairlead.link.v1.Patch
-	(*RolloutHistory)(nil),  // 73: fairlead.link.v1.RolloutHistory
-	(*RolloutUndo)(nil),     // 74: fairlead.link.v1.RolloutUndo
-	(*Rollout)(nil),         // 75: fairlead.link.v1.Rollout
-	(*Top)(nil),             // 76: fairlead.link.v1.Top
-	nil,                     // 77: fairlead.link.v1.Account.PermissionsEntry
-	nil,                     // 78: fairlead.link.v1.Account.LabelsEntry
+	(*Relist)(nil),          // 32: fairlead.link.v1.Relist
+	(*Relisted)(nil),        // 33: fairlead.link.v1.Relisted
+	(*Detached)(nil),        // 34: fairlead.link.v1.Detached
+	(*Drain)(nil),           // 35: fairlead.link.v1.Drain
+	(*Close)(nil),           // 36: fairlead.link.v1.Close
+	(*InventoryUp)(nil),     // 37: fairlead.link.v1.InventoryUp
+	(*Batch)(nil),           // 38: fairlead.link.v1.Batch
+	(*Change)(nil),          // 39: fairlead.link.v1.Change
+	(*Key)(nil),             // 40: fairlead.link.v1.Key
+	(*Row)(nil),             // 41: fairlead.link.v1.Row
+	(*Link)(nil),            // 42: fairlead.link.v1.Link
+	(*Group)(nil),           // 43: fairlead.link.v1.Group
+	(*Digest)(nil),          // 44: fairlead.link.v1.Digest
+	(*Page)(nil),            // 45: fairlead.link.v1.Page
+	(*Entry)(nil),           // 46: fairlead.link.v1.Entry
+	(*InventoryDown)(nil),   // 47: fairlead.link.v1.InventoryDown
+	(*Ack)(nil),             // 48: fairlead.link.v1.Ack
+	(*Credit)(nil),          // 49: fairlead.link.v1.Credit
+	(*Verdict)(nil),         // 50: fairlead.link.v1.Verdict
+	(*Want)(nil),            // 51: fairlead.link.v1.Want
+	(*Rejected)(nil),        // 52: fairlead.link.v1.Rejected
+	(*OperationDown)(nil),   // 53: fairlead.link.v1.OperationDown
+	(*Start)(nil),           // 54: fairlead.link.v1.Start
+	(*Cancel)(nil),          // 55: fairlead.link.v1.Cancel
+	(*Received)(nil),        // 56: fairlead.link.v1.Received
+	(*OperationUp)(nil),     // 57: fairlead.link.v1.OperationUp
+	(*Output)(nil),          // 58: fairlead.link.v1.Output
+	(*Outcome)(nil),         // 59: fairlead.link.v1.Outcome
+	(*Cause)(nil),           // 60: fairlead.link.v1.Cause
+	(*Effect)(nil),          // 61: fairlead.link.v1.Effect
+	(*Failure)(nil),         // 62: fairlead.link.v1.Failure
+	(*Operation)(nil),       // 63: fairlead.link.v1.Operation
+	(*Rehearsal)(nil),       // 64: fairlead.link.v1.Rehearsal
+	(*Caller)(nil),          // 65: fairlead.link.v1.Caller
+	(*Get)(nil),             // 66: fairlead.link.v1.Get
+	(*List)(nil),            // 67: fairlead.link.v1.List
+	(*Apply)(nil),           // 68: fairlead.link.v1.Apply
+	(*Create)(nil),          // 69: fairlead.link.v1.Create
+	(*Replace)(nil),         // 70: fairlead.link.v1.Replace
+	(*Delete)(nil),          // 71: fairlead.link.v1.Delete
+	(*Logs)(nil),            // 72: fairlead.link.v1.Logs
+	(*Scale)(nil),           // 73: fairlead.link.v1.Scale
+	(*Patch)(nil),           // 74: fairlead.link.v1.Patch
+	(*RolloutHistory)(nil),  // 75: fairlead.link.v1.RolloutHistory
+	(*RolloutUndo)(nil),     // 76: fairlead.link.v1.RolloutUndo
+	(*Rollout)(nil),         // 77: fairlead.link.v1.Rollout
+	(*Top)(nil),             // 78: fairlead.link.v1.Top
+	nil,                     // 79: fairlead.link.v1.Account.PermissionsEntry
+	nil,                     // 80: fairlead.link.v1.Account.LabelsEntry
 }
 var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	8,  // 0: fairlead.link.v1.SessionUp.hello:type_name -> fairlead.link.v1.Hello
@@ -7083,94 +7285,97 @@ var file_fairlead_link_v1_link_proto_depIdxs = []int32{
 	19, // 6: fairlead.link.v1.SessionUp.compared:type_name -> fairlead.link.v1.Compared
 	21, // 7: fairlead.link.v1.SessionUp.metrics:type_name -> fairlead.link.v1.Metrics
 	28, // 8: fairlead.link.v1.SessionUp.assigned:type_name -> fairlead.link.v1.Assigned
-	23, // 9: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
-	24, // 10: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
-	30, // 11: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
-	32, // 12: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
-	20, // 13: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
-	33, // 14: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
-	34, // 15: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
-	6,  // 16: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
-	31, // 17: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
-	27, // 18: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
-	29, // 19: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
-	9,  // 20: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
-	11, // 21: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
-	10, // 22: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
-	14, // 23: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	77, // 24: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
-	15, // 25: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	12, // 26: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
-	78, // 27: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
-	11, // 28: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
-	14, // 29: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
-	18, // 30: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
-	41, // 31: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
-	41, // 32: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
-	9,  // 33: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
-	26, // 34: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
-	25, // 35: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
-	15, // 36: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
-	41, // 37: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
-	0,  // 38: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
-	36, // 39: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
-	42, // 40: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
-	43, // 41: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
-	37, // 42: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
-	39, // 43: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
-	38, // 44: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
-	40, // 45: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
-	40, // 46: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
-	38, // 47: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
-	38, // 48: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
-	38, // 49: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
-	41, // 50: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
-	41, // 51: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
-	44, // 52: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
-	46, // 53: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
-	47, // 54: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
-	48, // 55: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
-	49, // 56: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
-	50, // 57: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
-	41, // 58: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
-	41, // 59: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
-	41, // 60: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
-	52, // 61: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
-	53, // 62: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
-	54, // 63: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
-	61, // 64: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
-	56, // 65: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
-	57, // 66: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
-	1,  // 67: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
-	60, // 68: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
-	59, // 69: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
-	58, // 70: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
-	2,  // 71: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
-	3,  // 72: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
-	64, // 73: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
-	65, // 74: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
-	66, // 75: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
-	67, // 76: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
-	68, // 77: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
-	69, // 78: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
-	70, // 79: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
-	71, // 80: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
-	72, // 81: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
-	73, // 82: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
-	74, // 83: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
-	75, // 84: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
-	75, // 85: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
-	75, // 86: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
-	76, // 87: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
-	62, // 88: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
-	63, // 89: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
-	61, // 90: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
-	13, // 91: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	33, // 9: fairlead.link.v1.SessionUp.relisted:type_name -> fairlead.link.v1.Relisted
+	23, // 10: fairlead.link.v1.SessionDown.welcome:type_name -> fairlead.link.v1.Welcome
+	24, // 11: fairlead.link.v1.SessionDown.verdict:type_name -> fairlead.link.v1.AccountVerdict
+	30, // 12: fairlead.link.v1.SessionDown.attached:type_name -> fairlead.link.v1.Attached
+	34, // 13: fairlead.link.v1.SessionDown.detached:type_name -> fairlead.link.v1.Detached
+	20, // 14: fairlead.link.v1.SessionDown.heartbeat:type_name -> fairlead.link.v1.Heartbeat
+	35, // 15: fairlead.link.v1.SessionDown.drain:type_name -> fairlead.link.v1.Drain
+	36, // 16: fairlead.link.v1.SessionDown.close:type_name -> fairlead.link.v1.Close
+	6,  // 17: fairlead.link.v1.SessionDown.challenge:type_name -> fairlead.link.v1.Challenge
+	31, // 18: fairlead.link.v1.SessionDown.survey:type_name -> fairlead.link.v1.Survey
+	27, // 19: fairlead.link.v1.SessionDown.assign:type_name -> fairlead.link.v1.Assign
+	29, // 20: fairlead.link.v1.SessionDown.withdraw:type_name -> fairlead.link.v1.Withdraw
+	32, // 21: fairlead.link.v1.SessionDown.relist:type_name -> fairlead.link.v1.Relist
+	9,  // 22: fairlead.link.v1.Hello.agent:type_name -> fairlead.link.v1.Agent
+	11, // 23: fairlead.link.v1.Hello.accounts:type_name -> fairlead.link.v1.Account
+	10, // 24: fairlead.link.v1.Hello.resumes:type_name -> fairlead.link.v1.Resume
+	14, // 25: fairlead.link.v1.Account.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	79, // 26: fairlead.link.v1.Account.permissions:type_name -> fairlead.link.v1.Account.PermissionsEntry
+	15, // 27: fairlead.link.v1.Account.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	12, // 28: fairlead.link.v1.Account.raw_resources:type_name -> fairlead.link.v1.RawResources
+	80, // 29: fairlead.link.v1.Account.labels:type_name -> fairlead.link.v1.Account.LabelsEntry
+	11, // 30: fairlead.link.v1.Accounts.accounts:type_name -> fairlead.link.v1.Account
+	14, // 31: fairlead.link.v1.Facts.custom_resources:type_name -> fairlead.link.v1.CustomResource
+	18, // 32: fairlead.link.v1.Facts.list_failures:type_name -> fairlead.link.v1.ListFailure
+	43, // 33: fairlead.link.v1.Compared.agreed:type_name -> fairlead.link.v1.Group
+	43, // 34: fairlead.link.v1.Compared.open:type_name -> fairlead.link.v1.Group
+	9,  // 35: fairlead.link.v1.Heartbeat.agent:type_name -> fairlead.link.v1.Agent
+	26, // 36: fairlead.link.v1.AccountVerdict.cache:type_name -> fairlead.link.v1.CachePolicy
+	25, // 37: fairlead.link.v1.AccountVerdict.settings:type_name -> fairlead.link.v1.AccountSettings
+	15, // 38: fairlead.link.v1.CachePolicy.caching_policies:type_name -> fairlead.link.v1.CachingPolicy
+	43, // 39: fairlead.link.v1.Survey.groups:type_name -> fairlead.link.v1.Group
+	18, // 40: fairlead.link.v1.Relisted.failures:type_name -> fairlead.link.v1.ListFailure
+	0,  // 41: fairlead.link.v1.Close.code:type_name -> fairlead.link.v1.Close.Code
+	38, // 42: fairlead.link.v1.InventoryUp.batch:type_name -> fairlead.link.v1.Batch
+	44, // 43: fairlead.link.v1.InventoryUp.digest:type_name -> fairlead.link.v1.Digest
+	45, // 44: fairlead.link.v1.InventoryUp.page:type_name -> fairlead.link.v1.Page
+	39, // 45: fairlead.link.v1.Batch.changes:type_name -> fairlead.link.v1.Change
+	41, // 46: fairlead.link.v1.Change.put_row:type_name -> fairlead.link.v1.Row
+	40, // 47: fairlead.link.v1.Change.delete_row:type_name -> fairlead.link.v1.Key
+	42, // 48: fairlead.link.v1.Change.put_link:type_name -> fairlead.link.v1.Link
+	42, // 49: fairlead.link.v1.Change.delete_link:type_name -> fairlead.link.v1.Link
+	40, // 50: fairlead.link.v1.Row.key:type_name -> fairlead.link.v1.Key
+	40, // 51: fairlead.link.v1.Link.from:type_name -> fairlead.link.v1.Key
+	40, // 52: fairlead.link.v1.Link.to:type_name -> fairlead.link.v1.Key
+	43, // 53: fairlead.link.v1.Digest.group:type_name -> fairlead.link.v1.Group
+	43, // 54: fairlead.link.v1.Page.group:type_name -> fairlead.link.v1.Group
+	46, // 55: fairlead.link.v1.Page.entries:type_name -> fairlead.link.v1.Entry
+	48, // 56: fairlead.link.v1.InventoryDown.ack:type_name -> fairlead.link.v1.Ack
+	49, // 57: fairlead.link.v1.InventoryDown.credit:type_name -> fairlead.link.v1.Credit
+	50, // 58: fairlead.link.v1.InventoryDown.verdict:type_name -> fairlead.link.v1.Verdict
+	51, // 59: fairlead.link.v1.InventoryDown.want:type_name -> fairlead.link.v1.Want
+	52, // 60: fairlead.link.v1.InventoryDown.rejected:type_name -> fairlead.link.v1.Rejected
+	43, // 61: fairlead.link.v1.Verdict.group:type_name -> fairlead.link.v1.Group
+	43, // 62: fairlead.link.v1.Want.group:type_name -> fairlead.link.v1.Group
+	43, // 63: fairlead.link.v1.Rejected.group:type_name -> fairlead.link.v1.Group
+	54, // 64: fairlead.link.v1.OperationDown.start:type_name -> fairlead.link.v1.Start
+	55, // 65: fairlead.link.v1.OperationDown.cancel:type_name -> fairlead.link.v1.Cancel
+	56, // 66: fairlead.link.v1.OperationDown.received:type_name -> fairlead.link.v1.Received
+	63, // 67: fairlead.link.v1.Start.operation:type_name -> fairlead.link.v1.Operation
+	58, // 68: fairlead.link.v1.OperationUp.output:type_name -> fairlead.link.v1.Output
+	59, // 69: fairlead.link.v1.OperationUp.outcome:type_name -> fairlead.link.v1.Outcome
+	1,  // 70: fairlead.link.v1.Outcome.state:type_name -> fairlead.link.v1.Outcome.State
+	62, // 71: fairlead.link.v1.Outcome.failures:type_name -> fairlead.link.v1.Failure
+	61, // 72: fairlead.link.v1.Outcome.effects:type_name -> fairlead.link.v1.Effect
+	60, // 73: fairlead.link.v1.Outcome.causes:type_name -> fairlead.link.v1.Cause
+	2,  // 74: fairlead.link.v1.Cause.type:type_name -> fairlead.link.v1.Cause.Type
+	3,  // 75: fairlead.link.v1.Failure.cause:type_name -> fairlead.link.v1.Failure.Cause
+	66, // 76: fairlead.link.v1.Operation.get:type_name -> fairlead.link.v1.Get
+	67, // 77: fairlead.link.v1.Operation.list:type_name -> fairlead.link.v1.List
+	68, // 78: fairlead.link.v1.Operation.apply:type_name -> fairlead.link.v1.Apply
+	69, // 79: fairlead.link.v1.Operation.create:type_name -> fairlead.link.v1.Create
+	70, // 80: fairlead.link.v1.Operation.replace:type_name -> fairlead.link.v1.Replace
+	71, // 81: fairlead.link.v1.Operation.delete:type_name -> fairlead.link.v1.Delete
+	72, // 82: fairlead.link.v1.Operation.logs:type_name -> fairlead.link.v1.Logs
+	73, // 83: fairlead.link.v1.Operation.scale:type_name -> fairlead.link.v1.Scale
+	74, // 84: fairlead.link.v1.Operation.patch:type_name -> fairlead.link.v1.Patch
+	75, // 85: fairlead.link.v1.Operation.rollout_history:type_name -> fairlead.link.v1.RolloutHistory
+	76, // 86: fairlead.link.v1.Operation.rollout_undo:type_name -> fairlead.link.v1.RolloutUndo
+	77, // 87: fairlead.link.v1.Operation.rollout_pause:type_name -> fairlead.link.v1.Rollout
+	77, // 88: fairlead.link.v1.Operation.rollout_resume:type_name -> fairlead.link.v1.Rollout
+	77, // 89: fairlead.link.v1.Operation.rollout_restart:type_name -> fairlead.link.v1.Rollout
+	78, // 90: fairlead.link.v1.Operation.top:type_name -> fairlead.link.v1.Top
+	64, // 91: fairlead.link.v1.Operation.rehearsal:type_name -> fairlead.link.v1.Rehearsal
+	65, // 92: fairlead.link.v1.Operation.caller:type_name -> fairlead.link.v1.Caller
+	63, // 93: fairlead.link.v1.Rehearsal.operation:type_name -> fairlead.link.v1.Operation
+	13, // 94: fairlead.link.v1.Account.PermissionsEntry.value:type_name -> fairlead.link.v1.Roles
+	95, // [95:95] is the sub-list for method output_type
+	95, // [95:95] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_link_v1_link_proto_init() }
@@ -7188,6 +7393,7 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionUp_Compared)(nil),
 		(*SessionUp_Metrics)(nil),
 		(*SessionUp_Assigned)(nil),
+		(*SessionUp_Relisted)(nil),
 	}
 	file_fairlead_link_v1_link_proto_msgTypes[1].OneofWrappers = []any{
 		(*SessionDown_Welcome)(nil),
@@ -7201,36 +7407,37 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*SessionDown_Survey)(nil),
 		(*SessionDown_Assign)(nil),
 		(*SessionDown_Withdraw)(nil),
+		(*SessionDown_Relist)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[31].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[33].OneofWrappers = []any{
 		(*InventoryUp_Batch)(nil),
 		(*InventoryUp_Digest)(nil),
 		(*InventoryUp_Page)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[33].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[35].OneofWrappers = []any{
 		(*Change_PutRow)(nil),
 		(*Change_DeleteRow)(nil),
 		(*Change_PutLink)(nil),
 		(*Change_DeleteLink)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[41].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[43].OneofWrappers = []any{
 		(*InventoryDown_Ack)(nil),
 		(*InventoryDown_Credit)(nil),
 		(*InventoryDown_Verdict)(nil),
 		(*InventoryDown_Want)(nil),
 		(*InventoryDown_Rejected)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[47].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[49].OneofWrappers = []any{
 		(*OperationDown_Start)(nil),
 		(*OperationDown_Cancel)(nil),
 		(*OperationDown_Received)(nil),
 		(*OperationDown_OutputCredit)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[51].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[53].OneofWrappers = []any{
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[57].OneofWrappers = []any{
+	file_fairlead_link_v1_link_proto_msgTypes[59].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
 		(*Operation_Apply)(nil),
@@ -7248,15 +7455,15 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*Operation_Top)(nil),
 		(*Operation_Rehearsal)(nil),
 	}
-	file_fairlead_link_v1_link_proto_msgTypes[66].OneofWrappers = []any{}
-	file_fairlead_link_v1_link_proto_msgTypes[67].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[68].OneofWrappers = []any{}
+	file_fairlead_link_v1_link_proto_msgTypes[69].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_link_v1_link_proto_rawDesc), len(file_fairlead_link_v1_link_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   75,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

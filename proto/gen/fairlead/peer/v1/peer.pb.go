@@ -10,7 +10,8 @@
 package peerv1
 
 import (
-	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	v1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	v11 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -97,6 +98,104 @@ func (*DrainResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
+type ResyncRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// Empty for every kind.
+	Kind          string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResyncRequest) Reset() {
+	*x = ResyncRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResyncRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResyncRequest) ProtoMessage() {}
+
+func (x *ResyncRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResyncRequest.ProtoReflect.Descriptor instead.
+func (*ResyncRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ResyncRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *ResyncRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+type ResyncResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset if the called bridge does not cache the account.
+	Result        *v1.ResyncAccountResponse `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResyncResponse) Reset() {
+	*x = ResyncResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResyncResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResyncResponse) ProtoMessage() {}
+
+func (x *ResyncResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResyncResponse.ProtoReflect.Descriptor instead.
+func (*ResyncResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ResyncResponse) GetResult() *v1.ResyncAccountResponse {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 type KindsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -106,7 +205,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -118,7 +217,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -131,7 +230,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -151,7 +250,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -163,7 +262,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -176,7 +275,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -198,7 +297,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -210,7 +309,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -223,7 +322,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -256,7 +355,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +367,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +380,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -301,7 +400,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +412,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +425,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -346,7 +445,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +457,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +470,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -401,7 +500,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +512,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +525,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -445,7 +544,7 @@ func (x *RelayRequest) GetOpen() *OpenRelay {
 	return nil
 }
 
-func (x *RelayRequest) GetFrame() *v1.OperationDown {
+func (x *RelayRequest) GetFrame() *v11.OperationDown {
 	if x != nil {
 		if x, ok := x.Request.(*RelayRequest_Frame); ok {
 			return x.Frame
@@ -464,7 +563,7 @@ type RelayRequest_Open struct {
 }
 
 type RelayRequest_Frame struct {
-	Frame *v1.OperationDown `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
+	Frame *v11.OperationDown `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
 }
 
 func (*RelayRequest_Open) isRelayRequest_Request() {}
@@ -483,7 +582,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +594,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +607,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -539,7 +638,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +650,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +663,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -583,7 +682,7 @@ func (x *RelayResponse) GetOpened() *RelayOpened {
 	return nil
 }
 
-func (x *RelayResponse) GetFrame() *v1.OperationUp {
+func (x *RelayResponse) GetFrame() *v11.OperationUp {
 	if x != nil {
 		if x, ok := x.Response.(*RelayResponse_Frame); ok {
 			return x.Frame
@@ -611,7 +710,7 @@ type RelayResponse_Opened struct {
 }
 
 type RelayResponse_Frame struct {
-	Frame *v1.OperationUp `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
+	Frame *v11.OperationUp `protobuf:"bytes,2,opt,name=frame,proto3,oneof"`
 }
 
 type RelayResponse_Returned struct {
@@ -636,7 +735,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +747,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +760,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -675,9 +774,14 @@ var File_fairlead_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1bfairlead/link/v1/link.proto\"\x0e\n" +
+	"\x1bfairlead/peer/v1/peer.proto\x12\x10fairlead.peer.v1\x1a\x1dfairlead/admin/v1/admin.proto\x1a\x1bfairlead/link/v1/link.proto\"\x0e\n" +
 	"\fDrainRequest\"\x0f\n" +
-	"\rDrainResponse\"*\n" +
+	"\rDrainResponse\"=\n" +
+	"\rResyncRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\"R\n" +
+	"\x0eResyncResponse\x12@\n" +
+	"\x06result\x18\x01 \x01(\v2(.fairlead.admin.v1.ResyncAccountResponseR\x06result\"*\n" +
 	"\fKindsRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"K\n" +
 	"\rKindsResponse\x12:\n" +
@@ -707,11 +811,12 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"\bresponse\")\n" +
 	"\vRelayOpened\x12\x1a\n" +
-	"\binstance\x18\x01 \x01(\tR\binstance2\xf5\x01\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance2\xc2\x02\n" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
 	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
-	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponse2\xfc\x01\n" +
+	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponse\x12K\n" +
+	"\x06Resync\x12\x1f.fairlead.peer.v1.ResyncRequest\x1a .fairlead.peer.v1.ResyncResponse2\xfc\x01\n" +
 	"\rStreamService\x12O\n" +
 	"\tInventory\x12\x1d.fairlead.link.v1.InventoryUp\x1a\x1f.fairlead.link.v1.InventoryDown(\x010\x01\x12P\n" +
 	"\n" +
@@ -730,49 +835,55 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
-	(*DrainRequest)(nil),     // 0: fairlead.peer.v1.DrainRequest
-	(*DrainResponse)(nil),    // 1: fairlead.peer.v1.DrainResponse
-	(*KindsRequest)(nil),     // 2: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),    // 3: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),     // 4: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),   // 5: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),  // 6: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),   // 7: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),     // 8: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),        // 9: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),    // 10: fairlead.peer.v1.RelayResponse
-	(*RelayOpened)(nil),      // 11: fairlead.peer.v1.RelayOpened
-	(*v1.OperationDown)(nil), // 12: fairlead.link.v1.OperationDown
-	(*v1.OperationUp)(nil),   // 13: fairlead.link.v1.OperationUp
-	(*v1.InventoryUp)(nil),   // 14: fairlead.link.v1.InventoryUp
-	(*v1.InventoryDown)(nil), // 15: fairlead.link.v1.InventoryDown
+	(*DrainRequest)(nil),             // 0: fairlead.peer.v1.DrainRequest
+	(*DrainResponse)(nil),            // 1: fairlead.peer.v1.DrainResponse
+	(*ResyncRequest)(nil),            // 2: fairlead.peer.v1.ResyncRequest
+	(*ResyncResponse)(nil),           // 3: fairlead.peer.v1.ResyncResponse
+	(*KindsRequest)(nil),             // 4: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),            // 5: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),             // 6: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),           // 7: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),          // 8: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),           // 9: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),             // 10: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                // 11: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),            // 12: fairlead.peer.v1.RelayResponse
+	(*RelayOpened)(nil),              // 13: fairlead.peer.v1.RelayOpened
+	(*v1.ResyncAccountResponse)(nil), // 14: fairlead.admin.v1.ResyncAccountResponse
+	(*v11.OperationDown)(nil),        // 15: fairlead.link.v1.OperationDown
+	(*v11.OperationUp)(nil),          // 16: fairlead.link.v1.OperationUp
+	(*v11.InventoryUp)(nil),          // 17: fairlead.link.v1.InventoryUp
+	(*v11.InventoryDown)(nil),        // 18: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	4,  // 0: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	7,  // 1: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	9,  // 2: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	12, // 3: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	11, // 4: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	13, // 5: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	8,  // 6: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	5,  // 7: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	2,  // 8: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	14, // 9: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	13, // 10: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	0,  // 11: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	10, // 12: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	6,  // 13: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	3,  // 14: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	15, // 15: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	12, // 16: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	1,  // 17: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	12, // [12:18] is the sub-list for method output_type
-	6,  // [6:12] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	14, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	6,  // 1: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	9,  // 2: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	11, // 3: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	15, // 4: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	13, // 5: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	16, // 6: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	10, // 7: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	7,  // 8: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	4,  // 9: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	2,  // 10: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	17, // 11: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	16, // 12: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	0,  // 13: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	12, // 14: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	8,  // 15: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	5,  // 16: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	3,  // 17: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	18, // 18: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	15, // 19: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	1,  // 20: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	14, // [14:21] is the sub-list for method output_type
+	7,  // [7:14] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -780,11 +891,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[12].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -795,7 +906,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -26,6 +26,7 @@ const (
 	PeerService_Relay_FullMethodName   = "/fairlead.peer.v1.PeerService/Relay"
 	PeerService_Serving_FullMethodName = "/fairlead.peer.v1.PeerService/Serving"
 	PeerService_Kinds_FullMethodName   = "/fairlead.peer.v1.PeerService/Kinds"
+	PeerService_Resync_FullMethodName  = "/fairlead.peer.v1.PeerService/Resync"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -49,6 +50,11 @@ type PeerServiceClient interface {
 	Serving(ctx context.Context, in *ServingRequest, opts ...grpc.CallOption) (*ServingResponse, error)
 	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(ctx context.Context, in *KindsRequest, opts ...grpc.CallOption) (*KindsResponse, error)
+	// Resync resyncs an account that the called bridge caches, like ResyncAccount in admin.v1. The calling bridge has
+	// already authorized the user.
+	//
+	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+	Resync(ctx context.Context, in *ResyncRequest, opts ...grpc.CallOption) (*ResyncResponse, error)
 }
 
 type peerServiceClient struct {
@@ -92,6 +98,16 @@ func (c *peerServiceClient) Kinds(ctx context.Context, in *KindsRequest, opts ..
 	return out, nil
 }
 
+func (c *peerServiceClient) Resync(ctx context.Context, in *ResyncRequest, opts ...grpc.CallOption) (*ResyncResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResyncResponse)
+	err := c.cc.Invoke(ctx, PeerService_Resync_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -113,6 +129,11 @@ type PeerServiceServer interface {
 	Serving(context.Context, *ServingRequest) (*ServingResponse, error)
 	// Kinds returns the cache sync status of the given accounts, which only the bridge that writes their rows knows.
 	Kinds(context.Context, *KindsRequest) (*KindsResponse, error)
+	// Resync resyncs an account that the called bridge caches, like ResyncAccount in admin.v1. The calling bridge has
+	// already authorized the user.
+	//
+	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
+	Resync(context.Context, *ResyncRequest) (*ResyncResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -131,6 +152,9 @@ func (UnimplementedPeerServiceServer) Serving(context.Context, *ServingRequest) 
 }
 func (UnimplementedPeerServiceServer) Kinds(context.Context, *KindsRequest) (*KindsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Kinds not implemented")
+}
+func (UnimplementedPeerServiceServer) Resync(context.Context, *ResyncRequest) (*ResyncResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Resync not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -196,6 +220,24 @@ func _PeerService_Kinds_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Resync_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResyncRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Resync(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Resync_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Resync(ctx, req.(*ResyncRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -210,6 +252,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Kinds",
 			Handler:    _PeerService_Kinds_Handler,
+		},
+		{
+			MethodName: "Resync",
+			Handler:    _PeerService_Resync_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

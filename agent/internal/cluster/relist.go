@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file lists kinds again at a user's request, and reports those that cannot be listed.
+
+const (
+	// maxRelistFailures limits the failures that Relist returns.
+	maxRelistFailures = 1000
+	// relistPollInterval is how often a relist looks for a failure while it waits for a list.
+	relistPollInterval = 100 * time.Millisecond
+)
+
+// Relist lists kind t from the API server again and restarts its watch. It lists every kind if t is empty, or if t is
+// derived from other kinds. It returns when the sink has the lists, or when ctx ends. The result names the resources
+// that were not listed. Their lists are still retried afterward.
+func (c *Cluster) Relist(ctx context.Context, t cats.Type) []*linkv1.ListFailure {
+	since := time.Now()
+	allKinds := t == "" || t == cats.Applications || t == cats.Clusters
+	var failures []*linkv1.ListFailure
+	if allKinds || !c.isWatched(t) {
+		failures = c.rediscoverForRelist(ctx)
+	}
+	c.mu.Lock()
+	kinds := slices.DeleteFunc(slices.Clone(c.watchedKinds), func(kind cats.Type) bool {
+		return !allKinds && kind != t
+	})
+	c.mu.Unlock()
+	// Restart only as many kinds at a time as may be listed, because a kind is not watched while it waits for its turn.
+	slots := make(chan struct{}, maxListsPerAccount)
+	results := make([][]*linkv1.ListFailure, len(kinds))
+	var wg sync.WaitGroup
+	for i, kind := range kinds {
+		slots <- struct{}{} // Every relist ends with ctx, so this cannot block beyond ctx.
+		release := sync.OnceFunc(func() { <-slots })
+		wg.Go(func() {
+			defer release()
+			results[i] = c.relistKind(ctx, kind, since, release)
+		})
+	}
+	wg.Wait()
+	failures = append(failures, slices.Concat(results...)...)
+	return failures[:min(len(failures), maxRelistFailures)]
+}
+
+// rediscoverForRelist reloads the cluster's kinds and namespaces, and returns a failure if discovery does not succeed.
+func (c *Cluster) rediscoverForRelist(ctx context.Context) []*linkv1.ListFailure {
+	for _, w := range c.watchChecker.activeWatches() {
+		if w.metadataOnly {
+			w.requestRelist()
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterCheckTimeout)
+	defer cancel()
+	if c.rediscoverKinds(ctx, time.Now()) != nil {
+		return []*linkv1.ListFailure{{Reason: "API discovery did not complete, so new kinds may be missing; " +
+			"check the agent's log"}}
+	}
+	return nil
+}
+
+// relistKind waits for a list of kind t that started after since, and returns the kind's failures. It calls onFailure
+// when it sees the first failure, and then allows relistFailureDelay for retries.
+func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
+	onFailure func()) []*linkv1.ListFailure {
+	c.mu.Lock()
+	s := c.kindStates[t]
+	c.mu.Unlock()
+	if s == nil {
+		return []*linkv1.ListFailure{{Type: string(t),
+			Reason: `API discovery fails for the kind's API group; run "kubectl get apiservices"`}}
+	}
+	isListed := func() bool { return s.progress.listStartedAt.After(since) }
+	if !s.progress.checkCondition(isListed) {
+		s.progress.requestRelist()
+	}
+	var failingSince time.Time
+	for {
+		pollCtx, cancel := context.WithTimeout(ctx, relistPollInterval)
+		listed := s.progress.wait(pollCtx, isListed) == nil
+		cancel()
+		failures := c.currentFailures(s)
+		if len(failures) > 0 {
+			onFailure()
+			failingSince = cmp.Or(failingSince, time.Now())
+		}
+		switch {
+		case listed, len(failures) > 0 && (ctx.Err() != nil || time.Since(failingSince) >= c.timing.relistFailureDelay):
+			return failures
+		case ctx.Err() != nil:
+			return []*linkv1.ListFailure{{Type: string(t),
+				Reason: "the list did not finish in time, and continues in the background; run the resync again with --kind"}}
+		}
+	}
+}
+
+// currentFailures returns why the kind is not up to date, or nil if its last requests succeeded.
+func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure) {
+	status := s.snapshot()
+	if status.State != "live" && status.State != "listing" {
+		return []*linkv1.ListFailure{{Type: string(status.Kind), Reason: status.Error}}
+	}
+	for _, namespace := range status.DeniedNamespaces {
+		failures = append(failures, &linkv1.ListFailure{Type: string(status.Kind), Namespace: namespace,
+			Reason: "access is forbidden"})
+	}
+	return failures
+}

@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+func TestRelist_ReadsWhatSilentWatchMissed(t *testing.T) {
+	f, m := newCheckFixture(t)
+	m.rewriteWatchEvents(t, dropEvent)
+	f.run()
+	f.waitForSync()
+	for _, kind := range []cats.Type{"", "configMap"} {
+		want := "changed for " + string(kind)
+		f.updateConfigMap("cm-0", want)
+		if failures := f.cluster.Relist(t.Context(), kind); len(failures) > 0 || f.cachedValue("cm-0") != want {
+			t.Errorf("kind %q: the cached value is %q, and the failures are %v", kind, f.cachedValue("cm-0"), failures)
+		}
+	}
+}
+
+func TestRelist_ReportsKindThatCannotBeListed(t *testing.T) {
+	f, m := newCheckFixture(t)
+	f.run()
+	f.waitForSync()
+	m.stubResponses(-1, isFirstPage, fixedResponse(http.StatusInternalServerError,
+		`{"kind":"Status","apiVersion":"v1","status":"Failure","message":"etcd is full","code":500}`))
+	failures := f.cluster.Relist(t.Context(), "configMap")
+	if len(failures) != 1 || failures[0].GetType() != "configMap" ||
+		!strings.Contains(failures[0].GetReason(), "etcd is full") {
+		t.Errorf("got the failures %v", failures)
+	}
+	if f.cachedValue("cm-0") != "v" {
+		t.Error("the failed list deleted a cached resource")
+	}
+}
+
+func TestRelist_ReportsUnfinishedList(t *testing.T) {
+	f, _ := newCheckFixture(t)
+	f.run()
+	f.waitForSync()
+	hold := make(chan struct{})
+	defer close(hold)
+	f.sink.withLock(func() { f.sink.blockers["configMap"] = hold })
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if failures := f.cluster.Relist(ctx, "configMap"); len(failures) != 1 ||
+		!strings.Contains(failures[0].GetReason(), "did not finish") {
+		t.Errorf("got the failures %v", failures)
+	}
+}

@@ -1,0 +1,91 @@
+package accountcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func resyncCommand(o *cmdutil.Options) *cobra.Command {
+	var kind string
+	resync := &cobra.Command{
+		Use:   "resync ACCOUNT",
+		Short: "Compare an account's cache with the cluster and repair differences",
+		Long: `List an account's resources from the API server again, and compare them with the cache. The
+comparison includes manifests. The command waits until all differences are repaired. It fails if a
+kind cannot be listed, or if a difference remains.
+
+Agents and bridges also check the cache automatically every few minutes.`,
+		Example: `  fairlead account resync prod-eu
+  fairlead account resync prod-eu --kind pod`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ResyncAccount,
+				&adminv1.ResyncAccountRequest{Name: args[0], Kind: kind})
+			if err != nil {
+				return err
+			}
+			if err := o.Print(c.OutOrStdout(), response, func(w io.Writer) { printResync(w, response) }); err != nil {
+				return err
+			}
+			return checkResync(c.ErrOrStderr(), args[0], response)
+		},
+	}
+	resync.Flags().StringVar(&kind, "kind", "",
+		"resync only this kind (such as pod, replicaSet, or CronTab.stable.example.com) and its relationships")
+	return resync
+}
+
+// checkResync returns an error if the cache may still differ from the cluster. It writes a warning if the agent listed
+// nothing because of its version.
+func checkResync(warnings io.Writer, account string, response *adminv1.ResyncAccountResponse) error {
+	if !response.GetListed() {
+		fmt.Fprintln(warnings, "Warning: The cache was compared only with the agent's records, not with the cluster, "+
+			"because the agent or its bridge is too old. Upgrade them, or restart the agent to list all resources.")
+	}
+	if failures := response.GetListFailures(); len(failures) > 0 {
+		return fmt.Errorf("account %q: %s failed, so the cache of those resources may be out of date", account,
+			output.Pluralize(len(failures), "list"))
+	}
+	for _, g := range response.GetGroups() {
+		if g.GetGaveUp() {
+			return fmt.Errorf("account %q: the cache for %s is still out of sync after two attempts; "+
+				"see the bridge's log for the resources that cannot be stored", account, describeRowGroup(g))
+		}
+	}
+	return nil
+}
+
+func describeRowGroup(g *adminv1.ResyncedGroup) string {
+	if g.GetLinkedKind() == "" {
+		return g.GetKind()
+	}
+	return "links from " + g.GetKind() + " to " + g.GetLinkedKind()
+}
+
+func printResync(w io.Writer, response *adminv1.ResyncAccountResponse) {
+	output.PrintRow(w, "KIND", "LINKED KIND", "RESULT")
+	for _, g := range response.GetGroups() {
+		result := "in sync"
+		switch {
+		case g.GetGaveUp():
+			result = "out of sync"
+		case g.GetDiffered():
+			result = "repaired"
+		}
+		output.PrintRow(w, g.GetKind(), g.GetLinkedKind(), result)
+	}
+	for _, f := range response.GetListFailures() {
+		result := "not listed"
+		if f.GetNamespace() != "" {
+			result += " in namespace " + f.GetNamespace()
+		}
+		output.PrintRow(w, cmp.Or(f.GetKind(), "*"), "", result+": "+f.GetReason())
+	}
+}
