@@ -85,7 +85,7 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // isPublicPath reports whether a real cluster serves path without authentication.
 func isPublicPath(path string) bool {
-	return path == "/version" || path == "/healthz" || path == "/livez" || path == "/readyz"
+	return slices.Contains([]string{"/version", "/version/", "/healthz", "/livez", "/readyz"}, path)
 }
 
 func (c *Cluster) dispatch(req *request, user string) error {

@@ -1,6 +1,8 @@
 package fakekube
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ const aggregatedMediaType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIG
 
 // serveDiscovery serves the version, health and discovery endpoints. It returns false for any other path.
 func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path string) bool {
+	path = strings.TrimSuffix(path, "/") // Kubernetes' Java client requests /api/, /apis/ and /version/.
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	wantsAggregated := strings.HasPrefix(strings.ReplaceAll(r.Header.Get("Accept"), " ", ""), aggregatedMediaType)
 	var content any
@@ -27,11 +30,15 @@ func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path st
 	case path == "/version":
 		content = version.Info{Major: "1", Minor: "37", GitVersion: GitVersion, Platform: "linux/amd64"}
 	case len(parts) == 1 && (parts[0] == "api" || parts[0] == "apis") && wantsAggregated:
-		w.Header().Set("Content-Type", aggregatedMediaType)
-		_, _ = w.Write(mustMarshal(c.aggregatedDiscovery(parts[0] == "api")))
+		serveAggregated(w, r, mustMarshal(c.aggregatedDiscovery(parts[0] == "api")))
 		return true
 	case path == "/api":
-		content = metav1.APIVersions{TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"}}
+		content = metav1.APIVersions{
+			TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"},
+			ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{
+				{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host},
+			},
+		}
 	case path == "/apis":
 		content = c.groups()
 	case len(parts) == 2 && parts[0] == "api":
@@ -50,6 +57,18 @@ func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path st
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(mustMarshal(content))
 	return true
+}
+
+// serveAggregated serves an aggregated discovery document, or 304 if the client already has it.
+func serveAggregated(w http.ResponseWriter, r *http.Request, document []byte) {
+	etag := fmt.Sprintf(`"%X"`, sha256.Sum256(document))
+	w.Header().Set("ETag", etag)
+	if r.Header.Get("If-None-Match") == etag {
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	w.Header().Set("Content-Type", aggregatedMediaType)
+	_, _ = w.Write(document)
 }
 
 func (c *Cluster) resourcesOf(groupVersion string) any {
@@ -85,7 +104,8 @@ func (c *Cluster) resourcesOf(groupVersion string) any {
 }
 
 func (c *Cluster) groups() metav1.APIGroupList {
-	list := metav1.APIGroupList{TypeMeta: metav1.TypeMeta{Kind: "APIGroupList", APIVersion: "v1"}}
+	list := metav1.APIGroupList{TypeMeta: metav1.TypeMeta{Kind: "APIGroupList", APIVersion: "v1"},
+		Groups: []metav1.APIGroup{}}
 	for _, r := range c.resources() {
 		if r.Group == "" {
 			continue
