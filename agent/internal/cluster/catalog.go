@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"time"
 	"weak"
 
 	openapiv2 "github.com/google/gnostic-models/openapiv2"
@@ -195,8 +194,8 @@ func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionReso
 var coreGroupVersion = schema.GroupVersion{Version: "v1"}
 
 // discover runs API discovery once.
-func discover(ctx context.Context, c *connection, s *SharedState) (*catalog, error) {
-	client, err := discovery.NewDiscoveryClientForConfig(c.inventoryConfig(ctx))
+func discover(ctx context.Context, config *rest.Config, s *SharedState) (*catalog, error) {
+	client, err := discovery.NewDiscoveryClientForConfig(config)
 	if err != nil {
 		return nil, err
 	}
@@ -228,135 +227,6 @@ func sortByPriority(groups []*metav1.APIGroup, resources []*metav1.APIResourceLi
 		return rank[a.GroupVersion] - rank[b.GroupVersion]
 	})
 	return resources
-}
-
-// catalogCache holds an account's current catalog, and reruns discovery to refresh it.
-//
-// Refreshes are rate limited, and concurrent callers share one refresh. Otherwise, every operation with a misspelled
-// kind would rerun discovery. An operation that exceeds the rate limit waits instead of failing, because its kind may
-// have just been created.
-type catalogCache struct {
-	connection *connection
-	shared     *SharedState
-	// refreshLock is a one-slot semaphore that is held during discovery.
-	refreshLock chan struct{}
-	// missRefreshLock is a one-slot semaphore for refreshes after a cache miss, which is a lookup of an unknown kind.
-	// The holder refreshes the catalog on behalf of all operations that had a miss.
-	missRefreshLock    chan struct{}
-	missRefreshLimiter *rate.Limiter
-
-	mu      sync.Mutex
-	current *catalog
-	// requestedAt is when the current catalog was requested. stale is set when the catalog is known to be outdated.
-	requestedAt time.Time
-	stale       bool
-	// changed is closed and replaced whenever current changes.
-	changed chan struct{}
-}
-
-const (
-	// missRefreshInterval and unknownKindRefreshBurst limit how often lookups of unknown kinds trigger discovery.
-	missRefreshInterval     = time.Second
-	unknownKindRefreshBurst = 10
-)
-
-func newCatalogCache(c *connection, s *SharedState) *catalogCache {
-	return &catalogCache{
-		connection:         c,
-		shared:             s,
-		refreshLock:        make(chan struct{}, 1),
-		missRefreshLock:    make(chan struct{}, 1),
-		changed:            make(chan struct{}),
-		missRefreshLimiter: rate.NewLimiter(rate.Every(missRefreshInterval), unknownKindRefreshBurst),
-	}
-}
-
-// get returns the current catalog. It runs discovery if the catalog is missing or stale.
-func (cache *catalogCache) get(ctx context.Context) (*catalog, error) {
-	cache.mu.Lock()
-	current, stale := cache.current, cache.stale
-	cache.mu.Unlock()
-	if current != nil && !stale {
-		return current, nil
-	}
-	return cache.refresh(ctx, time.Now())
-}
-
-// invalidate makes the next get run discovery again.
-func (cache *catalogCache) invalidate() {
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	cache.stale = true
-}
-
-// refreshAfterMiss returns a refreshed catalog after a kind was not found in c. If another caller has just refreshed
-// the catalog, that result is reused. The boolean is false if the refresh failed.
-func (cache *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catalog, bool) {
-	cache.mu.Lock()
-	latest, stale := cache.current, cache.stale
-	cache.mu.Unlock()
-	if latest != c && !stale {
-		return latest, true
-	}
-	missedAt := time.Now()
-	select {
-	case cache.missRefreshLock <- struct{}{}:
-		defer func() { <-cache.missRefreshLock }()
-	case <-ctx.Done():
-		return c, false
-	}
-	cache.mu.Lock()
-	current, requestedAt := cache.current, cache.requestedAt
-	cache.mu.Unlock()
-	if requestedAt.After(missedAt) {
-		return current, true
-	}
-	if err := cache.missRefreshLimiter.Wait(ctx); err != nil {
-		return c, false
-	}
-	fresh, err := cache.refresh(ctx, missedAt)
-	return fresh, err == nil
-}
-
-// refresh runs discovery and returns the new catalog. If the discovery for the current catalog started later than the
-// time since, refresh returns the current catalog instead.
-func (cache *catalogCache) refresh(ctx context.Context, since time.Time) (*catalog, error) {
-	select {
-	case cache.refreshLock <- struct{}{}:
-		defer func() { <-cache.refreshLock }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	cache.mu.Lock()
-	current, requestedAt := cache.current, cache.requestedAt
-	if current != nil && requestedAt.After(since) {
-		cache.mu.Unlock()
-		return current, nil
-	}
-	cache.stale = false
-	cache.mu.Unlock()
-	startedAt := time.Now()
-	fresh, err := discover(ctx, cache.connection, cache.shared)
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	if err != nil {
-		cache.stale = true
-		return nil, err
-	}
-	cache.requestedAt = startedAt
-	if fresh != cache.current {
-		cache.current = fresh
-		close(cache.changed)
-		cache.changed = make(chan struct{})
-	}
-	return fresh, nil
-}
-
-// changedChan returns a channel that is closed when the catalog changes.
-func (cache *catalogCache) changedChan() <-chan struct{} {
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	return cache.changed
 }
 
 // cachedDiscovery adapts a catalog to the discovery interface that kubectl's libraries require. The client is optional,

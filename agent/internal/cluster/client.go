@@ -25,6 +25,7 @@ type Client struct {
 	cluster      *Cluster
 	ctx          context.Context
 	transport    *transport.Transport
+	resolver     *kindResolver
 	apiWaitNanos atomic.Int64
 	// namespace is the default namespace.
 	namespace string
@@ -47,7 +48,22 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 		ConcurrencyLimiter: c.limits.operationConcurrencyLimiter,
 		TotalWaitNanos:     &client.apiWaitNanos,
 	}
+	client.resolver = client.newResolver()
 	return client
+}
+
+// newResolver returns a resolver whose checks count as requests of the operation, so that they do not wait behind
+// lists. Like discovery, the checks use the account's own identity, because all operations share the catalog.
+func (c *Client) newResolver() *kindResolver {
+	config := c.cluster.connection.restConfig(&transport.Transport{
+		Context:            c.ctx,
+		Next:               c.transport.Next,
+		RateLimiter:        c.transport.RateLimiter,
+		ConcurrencyLimiter: c.transport.ConcurrencyLimiter,
+		TotalWaitNanos:     c.transport.TotalWaitNanos,
+		MaxBodyBytes:       maxResponseBytes,
+	})
+	return newKindResolver(c.ctx, c.cluster.catalogCache, config, c.Warn)
 }
 
 // DisableRequestTimeout makes requests ignore the configured timeoutSeconds, so that they end only with the operation.
@@ -122,21 +138,25 @@ func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error)
 	return cachedDiscovery{catalog: catalog, client: client}, nil
 }
 
-// ToRESTMapper returns a mapper that reruns discovery when a kind is not found.
-func (c *Client) ToRESTMapper() (meta.RESTMapper, error) {
-	return refreshingMapper{ctx: c.ctx, catalogCache: c.cluster.catalogCache, warn: c.Warn}, nil
-}
+// ToRESTMapper returns a mapper whose results are not older than the operation.
+func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.resolver, nil }
 
 // ResolveKind returns the REST mapping for a kind name, which it resolves as the kubectl CLI does. It returns an
 // *UnknownKindError if the server does not have the kind.
 func (c *Client) ResolveKind(kindName string) (*meta.RESTMapping, error) {
-	return c.cluster.catalogCache.resolve(c.ctx, kindName, c.Warn)
+	return c.resolver.resolve(kindName)
 }
 
-// RefreshMapping resolves a kind again after the API server failed to serve the previous mapping.
-func (c *Client) RefreshMapping(kindName string, previous *meta.RESTMapping) (*meta.RESTMapping, error) {
-	return c.cluster.catalogCache.refreshMapping(c.ctx, kindName, previous, c.Warn)
+// IsServed reports whether discovery lists resource now. Unlike other lookups, it also sees the changes that were made
+// since the operation started.
+func (c *Client) IsServed(resource schema.GroupVersionResource) bool {
+	found, err := c.newResolver().ResourceFor(resource)
+	return err == nil && found == resource
 }
+
+// RevalidateKinds refreshes the account's catalog if the API server's kinds have changed. Call it after the API server
+// failed to serve a resolved kind, so that the next operation does not fail in the same way.
+func (c *Client) RevalidateKinds() error { return c.resolver.revalidate(schema.GroupVersion{}) }
 
 // Namespace returns the account's default namespace as of the start of the operation.
 func (c *Client) Namespace() string { return c.namespace }

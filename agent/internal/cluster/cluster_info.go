@@ -256,7 +256,7 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 		return false
 	}
 	c.mu.Lock()
-	crdNames, known := c.crdNames, c.crdsLoaded
+	crdNames, known, forbidden := c.crdNames, c.crdsLoaded, c.crdsForbidden
 	c.mu.Unlock()
 	if !known {
 		return false
@@ -266,7 +266,8 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 		c.infoCollector.customResources = custom
 		delete(c.infoCollector.pendingFields, "definitions")
 	})
-	return missing
+	// While CRDs are forbidden, their names are outdated, and a CRD that is not served was probably deleted.
+	return missing && !forbidden
 }
 
 // ensureInfoWatches starts the watches of namespace names and CRD names. A watch is not needed if the account's
@@ -304,7 +305,7 @@ func (r *watchManager) ensureInfoWatches(ctx context.Context, catalog *catalog) 
 					"reason", reason)
 				c.infoCollector.update(func() { delete(c.infoCollector.pendingFields, "definitions") })
 				c.mu.Lock()
-				c.crdsForbidden = !c.crdsLoaded
+				c.crdsForbidden = true
 				c.mu.Unlock()
 				c.requestRediscovery()
 			},

@@ -249,7 +249,7 @@ func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	}
 	t.Cleanup(deleteAPIService)
 	f.eventually("the API server knows of the group", func() bool {
-		catalog, err := discover(t.Context(), f.cluster.connection, f.cluster.sharedState)
+		catalog, err := discover(t.Context(), f.cluster.connection.inventoryConfig(t.Context()), f.cluster.sharedState)
 		return err == nil && catalog.failedGroups["stale.example.com"]
 	})
 	f.run()

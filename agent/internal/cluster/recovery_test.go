@@ -225,7 +225,8 @@ func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
 }
 
 func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
-	f := newFixture(t, controlPlaneKubeconfig(t), nil)
+	f, m := newProxiedFixture(t)
+	m.legacyDiscovery.Store(true) // With aggregated discovery, an unknown kind costs only a conditional request.
 	ctx := t.Context()
 	kinds := f.cluster.catalogCache
 	if _, err := kinds.get(ctx); err != nil {

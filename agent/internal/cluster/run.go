@@ -25,6 +25,7 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	g.Go(func() error { c.infoCollector.run(ctx, sink, c.timing.debounceDelay); return nil })
 	g.Go(func() error { c.runAuthChecks(ctx); return nil })
 	g.Go(func() error { c.runWatchChecks(ctx); return nil })
+	g.Go(func() error { c.runDiscoveryChecks(ctx); return nil })
 	g.Go(func() error {
 		r := &watchManager{cluster: c, sink: sink, watches: map[cats.Type]*watchHandle{},
 			dropReasons: map[cats.Type]string{}}
@@ -162,8 +163,8 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 		r.dropKind(t, reason)
 	}
 	for t, m := range p.kindsToWatch {
-		if k, ok := r.watches[t]; ok && k.mapping.Resource != m.Resource {
-			k.stop() // Restart the watch, because the kind's preferred API version has changed.
+		if k, ok := r.watches[t]; ok && !isSameMapping(k.mapping, m) {
+			k.stop() // Restart the watch, because the kind's preferred API version, plural name or scope has changed.
 			delete(r.watches, t)
 		}
 	}

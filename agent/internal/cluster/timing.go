@@ -15,6 +15,8 @@ type timingConfig struct {
 	debounceDelay time.Duration
 	// rediscoverInterval is how often discovery runs when nothing triggers it.
 	rediscoverInterval time.Duration
+	// discoveryCheckInterval is how often to check whether the kinds or the version of the API server have changed.
+	discoveryCheckInterval time.Duration
 	// listSlotTimeout limits how long a list waits for the concurrency limit that all accounts share. After the
 	// timeout, the list starts anyway, so that slow accounts cannot block other accounts.
 	listSlotTimeout time.Duration
@@ -46,5 +48,6 @@ func defaultTiming() timingConfig {
 		listSlotTimeout: 30 * time.Second,
 		eventTTL:        2 * time.Hour, refillDelay: time.Minute, identityCheckInterval: time.Minute,
 		authCheckDelay: 2 * time.Second, maxAuthCheckDelay: 30 * time.Second, catchUpTimeout: 3 * time.Second,
+		discoveryCheckInterval: time.Minute,
 	}
 }

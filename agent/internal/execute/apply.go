@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -215,7 +216,7 @@ func (r *execution) applyOptions(
 		return nil, err
 	}
 	o.Recorder = newRecorder(op.GetChangeCause())
-	o.OpenAPIV3Root = openAPIRoot{ctx: r.ctx, schemas: r.schemas, client: r.Client}
+	o.OpenAPIV3Root = openAPIRoot{ctx: r.ctx, schemas: r.schemas, client: r.Client, createdAt: time.Now()}
 	o.OpenAPIGetter = noOpenAPIv2{}
 	return o, nil
 }

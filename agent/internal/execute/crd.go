@@ -49,17 +49,18 @@ func (r *execution) waitForCRD(object runtime.Object) {
 			if served, _ := version["served"].(bool); !served {
 				continue
 			}
-			list, err := client.ServerResourcesForGroupVersionWithContext(ctx,
-				schema.GroupVersion{Group: group, Version: name}.String())
+			gv := schema.GroupVersion{Group: group, Version: name}
+			list, err := client.ServerResourcesForGroupVersionWithContext(ctx, gv.String())
 			if err != nil || !slices.ContainsFunc(list.APIResources, func(a metav1.APIResource) bool {
 				return a.Name == plural
 			}) {
 				return false, nil //nolint:nilerr // not yet
 			}
+			// Also check aggregated discovery, which the API server updates later than the group's own list.
+			if !r.IsServed(gv.WithResource(plural)) {
+				return false, nil
+			}
 		}
-		// Also resolve the kind through aggregated discovery, which the API server updates later than the group's own
-		// list.
-		_, err := r.ResolveKind(plural + "." + group)
-		return err == nil, nil
+		return true, nil
 	})
 }

@@ -34,12 +34,10 @@ type pendingDeletion struct {
 
 // delete deletes a resource by name, or all resources that match a selector, and optionally waits until they are gone.
 func (r *execution) delete(op *linkv1.Delete) error {
-	return r.withMapping(op.GetKind(), func(mapping *meta.RESTMapping) error {
-		return r.deleteWithMapping(op, mapping)
-	})
-}
-
-func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMapping) error {
+	mapping, err := r.ResolveKind(op.GetKind())
+	if err != nil {
+		return err
+	}
 	policy, ok := propagationPolicies[strings.ToLower(op.GetCascade())]
 	if !ok {
 		return fmt.Errorf(`invalid cascade value (%s). Must be "background", "foreground", or "orphan"`,

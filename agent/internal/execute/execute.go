@@ -137,6 +137,13 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		return outcome
 	}
 	outcome.Failures = toFailures(err, r.Server())
+	if isPathNotFound(err) {
+		// An administrator can disable even a built-in API. The operation is not retried, because it may already have
+		// changed other resources.
+		if err := r.RevalidateKinds(); err != nil {
+			e.log.Debug("cannot refresh API discovery", "error", err)
+		}
+	}
 	return outcome
 }
 

@@ -14,66 +14,41 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/client-go/restmapper"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func (r *execution) get(op *linkv1.Get) error {
-	return r.withMapping(op.GetKind(), func(mapping *meta.RESTMapping) error {
-		client, err := r.UnstructuredClient(mapping.GroupVersionKind.GroupVersion())
-		if err != nil {
-			return err
-		}
-		info := &resource.Info{
-			Client:    client,
-			Mapping:   mapping,
-			Namespace: r.namespaceFor(mapping, op.GetNamespace()),
-			Name:      op.GetName(),
-		}
-		if err := info.Get(); err != nil { // If the namespace does not exist, info.Get reports the missing namespace.
-			return err
-		}
-		if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
-			if err := r.awaitNextVersion(info, waitTimeoutForGet(op)); err != nil {
-				return err
-			}
-		}
-		if u, ok := info.Object.(*unstructured.Unstructured); ok {
-			restoreLastApplied(u.Object)
-			if op.GetDiagnose() {
-				r.causes = r.diagnose(u.Object, info.Namespace, op.GetLogLines())
-			}
-		}
-		return r.printObject(info.Object)
-	})
-}
-
-// withMapping resolves a kind and calls fn with its mapping. The cached discovery may be stale. If the API server no
-// longer serves the mapping's path, withMapping retries once with a refreshed mapping, or reports that the kind is
-// unknown.
-func (r *execution) withMapping(kindName string, fn func(*meta.RESTMapping) error) error {
-	mapping, err := r.ResolveKind(kindName)
+	mapping, err := r.ResolveKind(op.GetKind())
 	if err != nil {
 		return err
 	}
-	return r.retryIfMappingStale(kindName, mapping, fn)
-}
-
-func (r *execution) retryIfMappingStale(kindName string, mapping *meta.RESTMapping,
-	fn func(*meta.RESTMapping) error) error {
-	firstErr := fn(mapping)
-	if !isPathNotFound(firstErr) {
-		return firstErr
-	}
-	current, err := r.RefreshMapping(kindName, mapping)
-	switch {
-	case err != nil:
+	client, err := r.UnstructuredClient(mapping.GroupVersionKind.GroupVersion())
+	if err != nil {
 		return err
-	case current.Resource == mapping.Resource:
-		return firstErr
-	default:
-		return fn(current)
 	}
+	info := &resource.Info{
+		Client:    client,
+		Mapping:   mapping,
+		Namespace: r.namespaceFor(mapping, op.GetNamespace()),
+		Name:      op.GetName(),
+	}
+	if err := info.Get(); err != nil { // If the namespace does not exist, info.Get reports the missing namespace.
+		return err
+	}
+	if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
+		if err := r.awaitNextVersion(info, waitTimeoutForGet(op)); err != nil {
+			return err
+		}
+	}
+	if u, ok := info.Object.(*unstructured.Unstructured); ok {
+		restoreLastApplied(u.Object)
+		if op.GetDiagnose() {
+			r.causes = r.diagnose(u.Object, info.Namespace, op.GetLogLines())
+		}
+	}
+	return r.printObject(info.Object)
 }
 
 // isPathNotFound reports whether err is a 404 for the API path rather than for the resource.
@@ -111,9 +86,7 @@ func (r *execution) list(op *linkv1.List) error {
 	writer := &listWriter{output: r.output, metadataJSON: `{"resourceVersion":""}`}
 	var errs []error
 	for _, m := range mappings {
-		err := r.retryIfMappingStale(m.Resource.GroupResource().String(), m, func(m *meta.RESTMapping) error {
-			return r.listKind(m, op, writer.writeWithLastApplied)
-		})
+		err := r.listKind(m, op, writer.writeWithLastApplied)
 		var outputErr *outputError
 		if r.ctx.Err() != nil || errors.As(err, &outputErr) {
 			return err
@@ -173,26 +146,14 @@ func readPage(body io.ReadCloser, kind schema.GroupVersionKind, onItem func(map[
 
 // resolveKinds resolves kinds and categories such as "all", in order and without duplicates.
 func (r *execution) resolveKinds(kindNames []string) ([]*meta.RESTMapping, error) {
-	discovery, err := r.ToDiscoveryClient()
-	if err != nil {
-		return nil, err
-	}
-	categories := restmapper.NewDiscoveryCategoryExpander(discovery)
 	var mappings []*meta.RESTMapping
 	seen := map[schema.GroupVersionKind]bool{}
 	for _, kindName := range kindNames {
-		expanded := []string{kindName}
-		if resources, ok := categories.Expand(kindName); ok {
-			expanded = expanded[:0]
-			for _, resource := range resources {
-				expanded = append(expanded, resource.String())
-			}
+		resolved, err := r.resolveKindOrCategory(kindName)
+		if err != nil {
+			return nil, err
 		}
-		for _, t := range expanded {
-			m, err := r.ResolveKind(t)
-			if err != nil {
-				return nil, err
-			}
+		for _, m := range resolved {
 			if !seen[m.GroupVersionKind] {
 				seen[m.GroupVersionKind] = true
 				mappings = append(mappings, m)
@@ -201,6 +162,30 @@ func (r *execution) resolveKinds(kindNames []string) ([]*meta.RESTMapping, error
 	}
 	if len(mappings) == 0 {
 		return nil, fmt.Errorf("you must specify the type of resource to get")
+	}
+	return mappings, nil
+}
+
+// resolveKindOrCategory returns the kinds in the category name, or else the kind with that name.
+func (r *execution) resolveKindOrCategory(name string) ([]*meta.RESTMapping, error) {
+	// Resolve the name first, because that refreshes the discovery from which the categories are read.
+	mapping, kindErr := r.ResolveKind(name)
+	if kindErr != nil && !errors.As(kindErr, new(*cluster.UnknownKindError)) {
+		return nil, kindErr
+	}
+	discovery, err := r.ToDiscoveryClient()
+	if err != nil {
+		return nil, err
+	}
+	resources, isCategory := restmapper.NewDiscoveryCategoryExpander(discovery).Expand(name)
+	if !isCategory {
+		return []*meta.RESTMapping{mapping}, kindErr
+	}
+	mappings := make([]*meta.RESTMapping, len(resources))
+	for i, resource := range resources {
+		if mappings[i], err = r.ResolveKind(resource.String()); err != nil {
+			return nil, err
+		}
 	}
 	return mappings, nil
 }

@@ -22,9 +22,10 @@ const (
 	// maxCachedSchemas limits the parsed documents in the cache. Each takes several megabytes, and a fleet needs few:
 	// apps/v1, v1, batch/v1 and networking.k8s.io/v1, for two or three Kubernetes versions.
 	maxCachedSchemas = 16
-	// openAPIIndexTTL is how long an account's OpenAPI index is cached. An upgrade of the API server can go unnoticed
-	// for this long.
-	openAPIIndexTTL = 5 * time.Minute
+	// openAPIIndexTTL is how long an account's OpenAPI index is cached. kubectl reads the index for every apply, and a
+	// schema can change without any other sign. The TTL is just long enough for the applies of one stage to share a
+	// read.
+	openAPIIndexTTL = 5 * time.Second
 )
 
 type schemaDigest [sha256.Size]byte
@@ -98,6 +99,8 @@ func (s *SchemaCache) parse(content []byte) (*spec3.OpenAPI, schemaDigest, error
 // accountSchemas is one account's view of the shared schema cache.
 type accountSchemas struct {
 	sharedCache *SchemaCache
+	// indexTTL is openAPIIndexTTL. Tests change it.
+	indexTTL time.Duration
 	// downloadLock is a one-slot semaphore that is held during a download. The account's other operations wait for the
 	// result.
 	downloadLock chan struct{}
@@ -111,16 +114,17 @@ type accountSchemas struct {
 }
 
 func newAccountSchemas(store *SchemaCache) *accountSchemas {
-	return &accountSchemas{sharedCache: store, downloadLock: make(chan struct{}, 1),
+	return &accountSchemas{sharedCache: store, indexTTL: openAPIIndexTTL, downloadLock: make(chan struct{}, 1),
 		digestsByURL: map[string]schemaDigest{}}
 }
 
 // lookup returns the URL of the OpenAPI document for gv, and the document itself if it is cached. Both results are
-// empty if the account's OpenAPI index has expired.
-func (a *accountSchemas) lookup(gv schema.GroupVersion) (documentURL string, document *spec3.OpenAPI) {
+// empty if the account's OpenAPI index had expired at the time neededAt.
+func (a *accountSchemas) lookup(gv schema.GroupVersion, neededAt time.Time) (documentURL string,
+	document *spec3.OpenAPI) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Since(a.indexReadAt) >= openAPIIndexTTL {
+	if neededAt.Sub(a.indexReadAt) > a.indexTTL {
 		return "", nil
 	}
 	documentURL = a.urlsByAPIPath[indexKey(gv)]
@@ -142,6 +146,8 @@ type openAPIRoot struct {
 	ctx     context.Context // ctx is the context of the operation that needs the documents.
 	schemas *accountSchemas
 	client  *cluster.Client
+	// createdAt is when the apply started. The index does not expire during an apply.
+	createdAt time.Time
 }
 
 var _ openapi3.Root = openAPIRoot{}
@@ -149,7 +155,7 @@ var _ openapi3.Root = openAPIRoot{}
 // GVSpec returns the document of a group and version.
 func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	a := r.schemas
-	if _, document := a.lookup(gv); document != nil {
+	if _, document := a.lookup(gv, r.createdAt); document != nil {
 		return document, nil
 	}
 	select {
@@ -158,12 +164,13 @@ func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	case <-r.ctx.Done():
 		return nil, context.Cause(r.ctx)
 	}
-	documentURL, document := a.lookup(gv) // Another operation may have loaded the document during the wait.
+	// Another operation may have loaded the document during the wait.
+	documentURL, document := a.lookup(gv, r.createdAt)
 	if documentURL == "" {
 		if err := r.refreshIndex(gv); err != nil {
 			return nil, err
 		}
-		documentURL, document = a.lookup(gv)
+		documentURL, document = a.lookup(gv, r.createdAt)
 	}
 	if document != nil {
 		return document, nil
@@ -241,8 +248,7 @@ func (r openAPIRoot) download(documentURL string) ([]byte, error) {
 			request = request.Param(name, v)
 		}
 	}
-	// No context is needed here, because the client already cancels its requests when the operation ends.
-	return request.Do(context.TODO()).Raw()
+	return request.Do(r.ctx).Raw()
 }
 
 // GroupVersions implements openapi3.Root. Apply does not use it.

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
@@ -60,6 +61,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 			kubeContext.AuthInfo = ""
 		}
 	})
+	v.executor.schemas.indexTTL = time.Hour
 	// Only an apply to an existing resource needs the schema.
 	for round := range 2 {
 		var wg sync.WaitGroup

@@ -11,11 +11,17 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/kubectl/pkg/cmd/scale"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // scale runs kubectl's scale, which works for any kind with a scale subresource.
 func (r *execution) scale(op *linkv1.Scale) error {
+	// Resolve the kind first, because that refreshes the discovery in which kubectl looks for the scale subresource.
+	// kubectl reports an unknown kind itself.
+	if _, err := r.ResolveKind(op.GetKind()); err != nil && !errors.As(err, new(*cluster.UnknownKindError)) {
+		return err
+	}
 	c := r.newCommand("scale", op.GetNamespace())
 	o := scale.NewScaleOptions(c.streams)
 	c.addFlags(o.PrintFlags)
