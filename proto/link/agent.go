@@ -316,6 +316,14 @@ func (a *Agent) Live(now time.Time, account, typ string) {
 	}
 }
 
+// PartlyLive records that a type is watched in some namespaces, but that its list cannot be completed. Later changes of
+// the type are sent, although its row groups cannot be compared. The effect ends with Live, NotLive or Dropped.
+func (a *Agent) PartlyLive(account, typ string) {
+	if acc := a.accounts[account]; acc != nil {
+		acc.partlySyncedTypes[typ] = true
+	}
+}
+
 // NotLive records that the type's watch failed. The type's row groups are not compared until Live is called again.
 func (a *Agent) NotLive(account, typ string) {
 	if acc := a.accounts[account]; acc != nil {

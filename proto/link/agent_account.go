@@ -82,6 +82,8 @@ type agentAccount struct {
 	logicalTypesDeadline       time.Time
 
 	syncedTypes, droppedTypes map[string]bool
+	// partlySyncedTypes holds the types whose changes are sent although their list is incomplete.
+	partlySyncedTypes map[string]bool
 	// watchedTypes is the account's complete set of types. It is nil until the host program calls Agent.Watches.
 	watchedTypes map[string]bool
 
@@ -112,6 +114,7 @@ func newAgentAccount(records Records, cfg *AgentConfig) *agentAccount {
 		createsLogicalRows: cfg.Native,
 		outbox:             outbox{maxSetBytes: maxChangeSetBytes},
 		syncedTypes:        make(map[string]bool),
+		partlySyncedTypes:  make(map[string]bool),
 		droppedTypes:       make(map[string]bool),
 		groups:             make(map[rowGroupKey]*groupSyncState),
 	}
@@ -205,7 +208,7 @@ func (acc *agentAccount) prepareChange(a *Agent, key itemKey) bool {
 	if g.stage == stageNotCompared {
 		if !acc.isGroupComplete(g) {
 			return acc.storedGroupsKnown && !g.mayHaveStoredRows || acc.sendIncompleteLogicalTypes &&
-				acc.dependsOnAllKinds(g)
+				acc.dependsOnAllKinds(g) || acc.partlySyncedTypes[g.key.typ] || acc.partlySyncedTypes[g.key.relType]
 		}
 		// The row group was created after its types were listed, so every one of its items passes through the outbox.
 		// Treat it as in sync until its first periodic check.
@@ -272,6 +275,7 @@ func (acc *agentAccount) markTypeSynced(a *Agent, typ string) {
 		acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait)
 	}
 	acc.syncedTypes[typ] = true
+	delete(acc.partlySyncedTypes, typ)
 	delete(acc.droppedTypes, typ)
 	acc.ensureGroup(rowGroupKey{typ: typ})
 	acc.scheduleCompleteGroups(a)
@@ -284,6 +288,7 @@ func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
 		acc.logicalTypesDeadline = a.now.Add(a.cfg.LogicalWait) // Allow time for the type to be listed again.
 	}
 	delete(acc.syncedTypes, typ)
+	delete(acc.partlySyncedTypes, typ)
 	// The type is being relisted, so it can no longer be assumed to be empty.
 	delete(acc.droppedTypes, typ)
 	for _, g := range acc.groupList {
@@ -296,6 +301,7 @@ func (acc *agentAccount) markTypeUnsynced(a *Agent, typ string) {
 // markTypeDropped treats a type as complete and empty, so that the next comparison deletes its rows.
 func (acc *agentAccount) markTypeDropped(a *Agent, typ string) {
 	delete(acc.syncedTypes, typ)
+	delete(acc.partlySyncedTypes, typ)
 	acc.droppedTypes[typ] = true
 	acc.ensureGroup(rowGroupKey{typ: typ})
 	for _, g := range acc.groupList {

@@ -43,7 +43,7 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 		seenWarnings: map[string]bool{}}
 	client.transport = &transport.Transport{
 		Context:            ctx,
-		Next:               c.connection.transports,
+		Next:               successObserver{next: c.connection.transports, cluster: c},
 		RateLimiter:        c.limits.operationLimiter,
 		ConcurrencyLimiter: c.limits.operationConcurrencyLimiter,
 		TotalWaitNanos:     &client.apiWaitNanos,

@@ -52,6 +52,9 @@ type Cluster struct {
 	infoCollector *infoCollector
 	reachability  reachabilityTracker
 	watchChecker  *watchChecker
+	retrySignals  retrySignalSet
+	// lastPermittedList describes the last list of a cached kind that the API server permitted, or is nil.
+	lastPermittedList atomic.Pointer[listWatcher]
 	// uid is the cluster's UID, or nil if it is unknown.
 	uid                 atomic.Pointer[string]
 	onClusterIdentified func()
@@ -131,8 +134,10 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		_, problem := c.reachability.status()
 		if problem != "" {
 			problem = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem)
+		} else {
+			c.retrySignals.notifyAll()
 		}
-		c.infoCollector.setProblem("reach", problem)
+		c.infoCollector.setProblem(reachabilityProblemKey, problem)
 	}
 	c.timing.watchCheckInterval = opts.WatchCheckInterval
 	c.initClusterInfo()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -32,7 +34,8 @@ type infoCollector struct {
 	customResources []*linkv1.CustomResource
 	// problems holds the account's current error messages. Each key identifies a source of errors, such as
 	// credentialsProblemKey.
-	problems map[string]string
+	problems     map[string]string
+	listFailures listFailureSet
 }
 
 func newInfoCollector(account string) *infoCollector {
@@ -41,6 +44,7 @@ func newInfoCollector(account string) *infoCollector {
 		changed:       make(chan struct{}, 1),
 		problems:      map[string]string{},
 		pendingFields: map[string]bool{},
+		listFailures:  listFailureSet{byWatch: map[*kindWatch]map[string]listFailure{}},
 	}
 }
 
@@ -49,7 +53,7 @@ func newInfoCollector(account string) *infoCollector {
 func (f *infoCollector) isReadyToSend() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.pendingFields) == 0 || len(f.problems) > 0
+	return len(f.pendingFields) == 0 || len(f.problems) > 0 || f.listFailures.blocksClusterInfo()
 }
 
 // update calls change with the lock held, and signals that the cluster info has changed.
@@ -75,10 +79,20 @@ func (f *infoCollector) setProblem(key, text string) {
 func (f *infoCollector) snapshot() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	failures, _ := f.listFailuresLocked()
 	return &linkv1.Facts{
 		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
-		ServerVersion: f.serverVersion, Problem: f.joinProblemsLocked(""),
+		ServerVersion: f.serverVersion, Problem: f.joinProblemsLocked(""), ListFailures: failures,
 	}
+}
+
+// listFailuresLocked returns the list failures and their summary. If the account cannot use its API server at all, that
+// problem explains every failure. The caller must hold f.mu.
+func (f *infoCollector) listFailuresLocked() (failures []*linkv1.ListFailure, problem string) {
+	if cause := cmp.Or(f.problems[credentialsProblemKey], f.problems[reachabilityProblemKey]); cause != "" {
+		return []*linkv1.ListFailure{{Reason: truncate.Text(cause, maxFailureDetailLength)}}, ""
+	}
+	return f.listFailures.report()
 }
 
 // joinProblemsLocked joins all problems except the one with excludedKey. The caller must hold f.mu.
@@ -88,6 +102,9 @@ func (f *infoCollector) joinProblemsLocked(excludedKey string) string {
 		if key != excludedKey {
 			problems = append(problems, f.problems[key])
 		}
+	}
+	if _, summary := f.listFailuresLocked(); summary != "" {
+		problems = append(problems, summary)
 	}
 	return strings.Join(problems, "; ")
 }

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
-
-	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // isForbidden reports whether err is a 403 from the API server itself. An access proxy or gateway returns 403 without a
@@ -20,55 +17,81 @@ func isForbidden(err error) bool {
 	return apierrors.IsForbidden(err) && !apierrors.IsUnexpectedServerError(err)
 }
 
-// accessDenial records for how long and how many times the API server has forbidden access to a kind or namespace.
+// accessDenial records for how long and how many times the API server has forbidden access to a kind in a namespace.
 type accessDenial struct {
 	firstDeniedAt time.Time
 	count         int
-	lastErr       error
-	// onlyWatchForbidden is set if the watch verb is forbidden but the list verb is allowed.
-	onlyWatchForbidden bool
+	// isFinal is set once the denial is no longer assumed to be transient, which permits deleting the cached rows.
+	isFinal bool
 }
 
-// isPersistent reports whether the denial has lasted too long to be transient.
-func (d *accessDenial) isPersistent(gracePeriod time.Duration) bool {
-	return d != nil && d.count >= 3 && time.Since(d.firstDeniedAt) >= gracePeriod
-}
-
-// watchForbiddenError means that a namespace can be listed but not watched. An empty namespace means all namespaces.
-type watchForbiddenError struct {
-	namespace string
-	err       error
-}
+// watchForbiddenError means that a kind can be listed but not watched.
+type watchForbiddenError struct{ err error }
 
 func (u *watchForbiddenError) Error() string {
 	return fmt.Sprintf("the account can list this kind but cannot watch it: %v", u.err)
 }
 func (u *watchForbiddenError) Unwrap() error { return u.err }
 
-// recordDenial counts a forbidden response for namespace and returns the updated record.
-func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *accessDenial {
-	d := w.denials[namespace]
-	if d == nil {
-		d = &accessDenial{firstDeniedAt: time.Now()}
-		w.denials[namespace] = d
+// recordDenial counts a forbidden response, and decides whether the denial is final.
+func (n *namespaceSync) recordDenial(ctx context.Context, err error) {
+	w, d := n.round.kindWatch, &n.denial
+	w.cluster.reachability.recordSuccess()
+	if d.count++; d.count == 1 {
+		d.firstDeniedAt = time.Now()
 	}
-	d.count++
-	d.lastErr, d.onlyWatchForbidden = err, watchOnly
-	return d
+	d.isFinal = d.isFinal || d.count >= 3 && time.Since(d.firstDeniedAt) >= w.denialGracePeriod || n.confirmDenial(ctx)
+	cause := causeOmitted
+	if !d.isFinal {
+		cause = causeForbidden
+		w.state.setState("forbidden", err)
+	}
+	if w.metadataOnly {
+		w.clearFailure(n.namespace) // The sinks of the names-only watches report a denial themselves.
+	} else if w.reportFailure(n.namespace, cause, err) && d.isFinal && len(w.namespaces) > 1 {
+		w.cluster.log.Warn("access to kind is forbidden in a namespace", "kind", w.kind, "namespace", n.namespace,
+			"error", err)
+	}
 }
 
-// handleForbidden records that the kind is forbidden, and drops the kind if the denial persists. It returns the delay
-// before the next attempt.
-func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bool, wait time.Duration) time.Duration {
-	d := w.recordDenial("", err, watchOnly)
+// confirmDenial reports whether a namespace that was never watched is still forbidden right after the API server has
+// permitted another list. That rules out an API server that has not loaded its roles. A starting agent therefore need
+// not wait for denialGracePeriod, during which the kind's other namespaces could not be compared with the cache.
+func (n *namespaceSync) confirmDenial(ctx context.Context) bool {
+	r := n.round
+	permitted := r.cluster.lastPermittedList.Load()
+	if n.wasWatched || permitted == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterCheckTimeout)
+	defer cancel()
+	other := listWatcher{client: r.client, mapping: permitted.mapping, namespace: permitted.namespace}
+	if _, err := other.listOne(ctx); err != nil {
+		return false
+	}
+	return isForbidden(r.newListWatcher(r.client, n.namespace).checkAccess(ctx))
+}
+
+// recordAcceptedList records that the API server has permitted the list of src.
+func (w *kindWatch) recordAcceptedList(src *listWatcher) {
+	c := w.cluster
+	c.reachability.recordSuccess()
+	// Ignore the names-only watches, because they are often permitted through a different role.
+	if !w.metadataOnly && c.lastPermittedList.Swap(&listWatcher{mapping: src.mapping,
+		namespace: src.namespace}) == nil {
+		c.retrySignals.notifyAll() // Earlier denials can now be confirmed.
+	}
+}
+
+// handleForbidden records that the kind is forbidden in every namespace, and drops the kind if all denials are final.
+func (w *kindWatch) handleForbidden(ctx context.Context, err error) {
 	w.state.setState("forbidden", err)
 	w.state.setLastDeniedListWatcher(&listWatcher{mapping: w.mapping, namespace: w.namespaces[0]})
-	gracePeriod := w.denialGracePeriod
-	if !d.isPersistent(gracePeriod) {
-		return min(wait, max(gracePeriod/4, time.Millisecond))
+	if w.kindDropped || slices.ContainsFunc(w.scopes, func(s *namespaceScope) bool { return !s.denial.isFinal }) {
+		return
 	}
 	currentTransport := w.cluster.connection.transports.current.Load()
-	if !w.kindDropped && w.isEverythingForbidden(ctx) {
+	if w.isEverythingForbidden(ctx) {
 		if !w.loggedAllForbidden {
 			w.loggedAllForbidden = true
 			w.cluster.log.Warn("access to all cached kinds is forbidden; keeping the cached resources", "kind", w.kind,
@@ -77,18 +100,17 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 		w.cluster.setCredentialsProblem(currentTransport, allForbiddenMessage(w.cluster.connection.server))
 		// Forget the denials, which restarts their grace periods. The kind then stays cached while the account's RBAC
 		// roles are being restored.
-		clear(w.denials)
-		return wait
+		for _, scope := range w.scopes {
+			scope.denial = accessDenial{}
+		}
+		return
 	}
-	if !w.kindDropped {
-		w.kindDropped = true
-		w.cluster.infoCollector.setProblem(credentialsProblemKey, "")
-		w.cluster.log.Warn("access to kind is forbidden; the kind is not cached", "kind", w.kind, "error", err,
-			"retry", w.cluster.timing.denialRetryInterval)
-		w.sink.Drop(w.kind, "forbidden: "+err.Error())
-		w.state.progress.markDropped()
-	}
-	return w.cluster.timing.denialRetryInterval
+	w.kindDropped = true
+	w.cluster.infoCollector.setProblem(credentialsProblemKey, "")
+	w.cluster.log.Warn("access to kind is forbidden; the kind is not cached", "kind", w.kind, "error", err,
+		"retry", w.cluster.timing.denialRetryInterval)
+	w.sink.Drop(w.kind, "forbidden: "+err.Error())
+	w.state.progress.markDropped()
 }
 
 // isEverythingForbidden reports whether the API server forbids every kind that was synced before, including this kind.
@@ -155,62 +177,31 @@ func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) erro
 	return err
 }
 
-// checkWatchDenial returns an error if the account still cannot watch namespace. It returns the recorded error if the
-// watch has been forbidden for longer than the grace period and a new probe also fails. Callers use it before a list,
-// so that a retry does not list all resources only to fail at the watch.
-//
-// scope is the key in w.denials: the namespace, or "" for the whole kind.
-func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClient, scope, namespace string) error {
-	d := w.denials[scope]
-	if d == nil || !d.onlyWatchForbidden || !d.isPersistent(w.denialGracePeriod) ||
-		w.canListAndWatch(ctx, client, namespace) {
-		return nil
-	}
-	return d.lastErr
-}
-
-// clearDenial removes the recorded denial for scope, which is a key in w.denials. If only the watch verb was forbidden,
-// clearDenial keeps the record unless canWatch is true.
-func (w *kindWatch) clearDenial(scope string, canWatch bool) {
-	if d := w.denials[scope]; d != nil && (canWatch || !d.onlyWatchForbidden) {
-		delete(w.denials, scope)
-	}
-}
-
-// canListAndWatch probes whether namespace can be listed and watched.
-func (w *kindWatch) canListAndWatch(ctx context.Context, client *rest.RESTClient, namespace string) bool {
-	src := w.newListWatcher(client, namespace)
-	body, err := src.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
+// listOne lists the metadata of at most one resource, and returns the resource version of the list.
+func (s *listWatcher) listOne(ctx context.Context) (resourceVersion string, err error) {
+	metadataSource := *s
+	metadataSource.metadataOnly = true
+	body, err := s.openList(ctx, metadataSource.request(acceptMetadataList).Param("limit", "1").MaxRetries(0))
 	if err != nil {
-		return false
+		return "", err
 	}
 	page, err := readAndClose(body, func([]byte) error { return nil })
-	if err != nil {
-		return false
-	}
-	body, err = src.request(acceptMetadataWatch).Param("watch", "true").Param("resourceVersion",
-		page.ResourceVersion).Param("timeoutSeconds", "1").Stream(ctx)
-	if err != nil {
-		return !isForbidden(err)
-	}
-	_ = body.Close()
-	return true
+	return page.ResourceVersion, err
 }
 
-func (w *kindWatch) deniedNamespaces() []string {
-	names := slices.Sorted(maps.Keys(w.denials))
-	return slices.DeleteFunc(names, func(n string) bool { return n == "" })
-}
-
-// pollDeniedNamespaces periodically probes the namespaces that the last list skipped because access was forbidden. It
-// returns errAccessGranted when one of them becomes accessible.
-func (w *kindWatch) pollDeniedNamespaces(ctx context.Context, client *rest.RESTClient, listed map[string]string) error {
-	for backoff.Sleep(ctx, w.cluster.timing.denialRetryInterval) == nil {
-		for _, namespace := range w.namespaces {
-			if _, ok := listed[namespace]; !ok && w.canListAndWatch(ctx, client, namespace) {
-				return errAccessGranted
-			}
-		}
+// checkAccess returns an error if the resources cannot be listed and watched.
+func (s *listWatcher) checkAccess(ctx context.Context) error {
+	version, err := s.listOne(ctx)
+	if err != nil {
+		return err
 	}
-	return nil
+	body, err := s.request(acceptMetadataWatch).Param("watch", "true").Param("resourceVersion", version).
+		Param("timeoutSeconds", "1").MaxRetries(0).Stream(ctx)
+	if isForbidden(err) {
+		return &watchForbiddenError{err}
+	}
+	if err == nil {
+		_ = body.Close()
+	}
+	return err
 }

@@ -9,13 +9,17 @@
 //	               ↑        │
 //	               └────────┘ 410 Gone
 //
-// A kind is dropped when the API server stops serving it or persistently forbids it.
+// A kind is dropped when the API server stops serving it or persistently forbids it. A forbidden namespace counts as
+// empty. After any other failure, the rows are kept and the failure is reported in the cluster info.
+//
+// A kindWatch runs one syncRound after another, and a round has one namespaceSync for each namespace.
 //
 // An open watch can miss changes, so each watch is periodically compared with a metadata-only list (watch_check.go).
 //
 // Invariants:
 //   - MarkSynced(t) follows Begin(t) only after every resource of a consistent list was passed to Put and the watch has
 //     started at that list's resource version. A timeout, an error or a partial list never leads to MarkSynced.
+//   - A kind or namespace that fails interrupts no other, and is not reported as a failure of the API server.
 //   - A watch is not read while Put or Delete blocks.
 //   - Secret data and managedFields are removed before a resource leaves the decoder.
 //   - Every wait ends with its context, and every goroutine exits before Run returns.

@@ -246,8 +246,9 @@ func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account,
 	// during a test, which shows that the cluster reacts to events.
 	f.cluster.timing = timingConfig{
 		retryDelay: 20 * time.Millisecond, maxRetryDelay: 500 * time.Millisecond,
-		discoveryCheckInterval: time.Hour,
-		denialGracePeriod:      500 * time.Millisecond, denialRetryInterval: 300 * time.Millisecond,
+		denialGracePeriod: 500 * time.Millisecond, denialRetryInterval: 300 * time.Millisecond,
+		failureReportDelay: 300 * time.Millisecond, watchRecoveryDelay: 100 * time.Millisecond,
+		slowListDelay: time.Hour, discoveryCheckInterval: time.Hour,
 		debounceDelay: 20 * time.Millisecond, refillDelay: 50 * time.Millisecond, listSlotTimeout: time.Second,
 		authCheckDelay: 50 * time.Millisecond, maxAuthCheckDelay: 200 * time.Millisecond,
 		rediscoverInterval: time.Hour, identityCheckInterval: time.Hour, eventTTL: 2 * time.Hour,

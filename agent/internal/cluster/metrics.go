@@ -118,7 +118,7 @@ func (m *metrics) observeWatchEnd(synced bool, err error) {
 	switch {
 	case errors.Is(err, errResourceVersionExpired):
 		reason = reasonCompacted
-	case errors.Is(err, errAccessGranted), errors.Is(err, errRefillNeeded), errors.Is(err, errWatchBehind):
+	case errors.Is(err, errNamespaceChanged), errors.Is(err, errRefillNeeded), errors.Is(err, errWatchBehind):
 		reason = reasonRelistRequested
 	case apierrors.IsForbidden(err), errors.As(err, &watchErr):
 		reason = reasonForbidden

@@ -35,9 +35,13 @@ func (p *syncProgress) update(change func()) {
 	}
 }
 
-// beginList records the start of a list, which satisfies any pending relist request.
+// beginList records the start of a list.
 func (p *syncProgress) beginList() {
 	p.update(func() { p.listStartedAt, p.revisions, p.kindDropped = time.Time{}, map[string]string{}, false })
+}
+
+// discardRelistRequest is called before a list starts, because that list satisfies a pending request.
+func (p *syncProgress) discardRelistRequest() {
 	select {
 	case <-p.relistRequests:
 	default:

@@ -283,6 +283,7 @@ func TestCatalogCache_SharesIdenticalCatalogs(t *testing.T) {
 
 func TestStatus_IsLiveAfterWatchRecovers(t *testing.T) {
 	f, m := newFaultFixture(t)
+	f.cluster.timing.watchRecoveryDelay = time.Hour
 	f.run()
 	f.waitForSync()
 	state := func() string {

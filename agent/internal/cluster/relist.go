@@ -25,6 +25,7 @@ const (
 // that were not listed. Their lists are still retried afterward.
 func (c *Cluster) Relist(ctx context.Context, t cats.Type) []*linkv1.ListFailure {
 	since := time.Now()
+	c.retrySignals.notifyAll() // A kind that fails must not sit out its backoff.
 	allKinds := t == "" || t == cats.Applications || t == cats.Clusters
 	var failures []*linkv1.ListFailure
 	if allKinds || !c.isWatched(t) {

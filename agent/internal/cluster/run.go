@@ -178,6 +178,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 		r.cluster.watchedKinds = types
 		r.cluster.mu.Unlock()
 	}
+	r.reportPlan(p)
 	standby := r.cluster.standby.Load()
 	if standby {
 		r.suspendKinds(p.kindsToWatch)
@@ -200,6 +201,21 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 			eventExpirer:      newEventExpirer(t, r.cluster.timing.eventTTL),
 		})
 	}
+}
+
+// reportPlan passes the kinds that the account should cache to the list failures.
+func (r *watchManager) reportPlan(p watchPlan) {
+	namespacedKinds := 0
+	for _, m := range p.kindsToWatch {
+		if m.Scope.Name() == meta.RESTScopeNameNamespace {
+			namespacedKinds++
+		}
+	}
+	info := r.cluster.infoCollector
+	info.update(func() {
+		info.listFailures.namespacedKindCount = namespacedKinds
+		info.listFailures.undiscoveredKinds = p.kindsWithFailedDiscovery
+	})
 }
 
 // logUncachedKinds logs the kinds that the account includes but the cache policy does not.
@@ -364,30 +380,4 @@ func (c *Cluster) stateForKind(t cats.Type) *kindState {
 		c.kindStates[t] = s
 	}
 	return s
-}
-
-// acquireListSlot blocks until a list may start. Three limits apply: concurrent lists per account, the start rate per
-// API server, and concurrent lists across all accounts. After listSlotTimeout, the list ignores the limit across all
-// accounts, so that slow API servers cannot block other accounts.
-func (c *Cluster) acquireListSlot(ctx context.Context) (release func(), err error) {
-	select {
-	case c.listSlots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	timeout := time.NewTimer(c.timing.listSlotTimeout)
-	defer timeout.Stop()
-	if err := c.limits.listLimiter.Wait(ctx); err != nil {
-		<-c.listSlots
-		return nil, context.Cause(ctx)
-	}
-	select {
-	case c.sharedState.globalListSlots <- struct{}{}:
-		return func() { <-c.sharedState.globalListSlots; <-c.listSlots }, nil
-	case <-timeout.C:
-		return func() { <-c.listSlots }, nil
-	case <-ctx.Done():
-		<-c.listSlots
-		return nil, context.Cause(ctx)
-	}
 }

@@ -38,3 +38,11 @@ type BoundedSink interface {
 	// WaitForCapacity blocks while the sink is full. It reserves nothing, so Put may still block.
 	WaitForCapacity(ctx context.Context) error
 }
+
+// PartialSink is a Sink that holds back the changes of a kind until the kind is synced.
+type PartialSink interface {
+	Sink
+	// MarkPartlySynced signals that kind t is watched in some namespaces, while the list of another namespace fails.
+	// Changes must no longer be held back. Nothing may be deleted for being absent, because the list is incomplete.
+	MarkPartlySynced(t cats.Type)
+}

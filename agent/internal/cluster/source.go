@@ -48,6 +48,9 @@ type listWatcher struct {
 	namespace string
 	// metadataOnly requests only the metadata of each resource.
 	metadataOnly bool
+	// onSlow is called if a list request has had no response for slowDelay. It may be nil.
+	onSlow    func()
+	slowDelay time.Duration
 }
 
 // newInventoryClient returns the client for lists and watches.
@@ -84,8 +87,12 @@ func (s *listWatcher) list(ctx context.Context, onStart func(), onItem func(raw 
 		request := s.request(acceptMetadataList).Param("limit", strconv.Itoa(pageSize))
 		if continueToken != "" {
 			request.Param("continue", continueToken)
+		} else {
+			// Leave retries to the caller. client-go can retry for minutes, during which the failure would be
+			// invisible.
+			request.MaxRetries(0)
 		}
-		body, err := request.Stream(ctx)
+		body, err := s.openList(ctx, request)
 		if continueToken != "" && isVersionExpired(err) {
 			// The list took so long that its continue token expired, so the caller must start again. The next list is
 			// faster, because the sink remembers the resources that it has already received.
@@ -110,6 +117,14 @@ func (s *listWatcher) list(ctx context.Context, onStart func(), onItem func(raw 
 		}
 		continueToken = page.ContinueToken
 	}
+}
+
+// openList sends a list request and returns the body of the response.
+func (s *listWatcher) openList(ctx context.Context, request *rest.Request) (io.ReadCloser, error) {
+	if s.onSlow != nil {
+		defer callAfter(s.slowDelay, s.onSlow)()
+	}
+	return request.Stream(ctx)
 }
 
 func readAndClose(body io.ReadCloser, onItem func(raw []byte) error) (kubejson.Page, error) {
@@ -139,6 +154,7 @@ func (s *listWatcher) watch(ctx context.Context, resourceVersion string, onStart
 		Param("allowWatchBookmarks", "true").
 		Param("resourceVersion", resourceVersion).
 		Param("timeoutSeconds", strconv.Itoa(int(timeout.Seconds()))).
+		MaxRetries(0).
 		Stream(ctx)
 	if isVersionExpired(err) {
 		return resourceVersion, errResourceVersionExpired

@@ -75,7 +75,7 @@ func TestStartup_LimitsConcurrentLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(c.Close)
-		c.timing.listSlotTimeout = time.Hour
+		c.timing.listSlotTimeout, c.timing.slowListDelay = time.Hour, time.Hour
 		c.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
 		clusters = append(clusters, c)
 		group.Go(func() error { return c.Run(ctx, sink) })

@@ -7,9 +7,8 @@ import (
 	"sync"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Status is the user-visible state of an account.
@@ -26,6 +25,8 @@ type Status struct {
 	// LastResponseAt is the time of the API server's last response, or zero if the server has never responded.
 	LastResponseAt time.Time
 	Kinds          []KindStatus
+	// ListFailures holds the kinds and namespaces that cannot be listed or watched.
+	ListFailures []*linkv1.ListFailure
 }
 
 // KindStatus is the state of one kind's watch.
@@ -101,8 +102,7 @@ func (s *kindState) markSynced() {
 	s.setStateLocked("live", "")
 }
 
-// markRecovered changes the state from waiting back to live. It is called when the watch delivers an event or a
-// bookmark. Bookmarks arrive every minute, so an idle kind also recovers.
+// markRecovered changes the state from waiting back to live. It is called when a failed watch works again.
 func (s *kindState) markRecovered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,54 +167,6 @@ func (s *kindState) snapshot() KindStatus {
 	return s.status
 }
 
-// reachabilityTracker tracks whether the API server responds.
-type reachabilityTracker struct {
-	mu sync.Mutex
-	// lastResponseAt is the time of the last response. consecutiveFailures counts the failures since then.
-	lastResponseAt      time.Time
-	consecutiveFailures int
-	problem             string
-	// onChange is called whenever the problem field changes. The caller does not hold mu.
-	onChange func()
-}
-
-// unreachableThreshold is the number of consecutive failures after which the API server is reported as unreachable. It
-// is above one, so that a single broken watch is not reported.
-const unreachableThreshold = 2
-
-func (r *reachabilityTracker) recordSuccess() { r.record(nil) }
-
-// recordFailure records a failed request. It ignores a 401, which shows that the server is responding.
-func (r *reachabilityTracker) recordFailure(err error) {
-	if !apierrors.IsUnauthorized(err) {
-		r.record(err)
-	}
-}
-
-func (r *reachabilityTracker) record(err error) {
-	r.mu.Lock()
-	before := r.problem
-	if err == nil {
-		r.lastResponseAt, r.consecutiveFailures, r.problem = time.Now(), 0, ""
-	} else {
-		r.consecutiveFailures++
-		if r.consecutiveFailures >= unreachableThreshold || r.lastResponseAt.IsZero() {
-			r.problem = err.Error()
-		}
-	}
-	changed := r.problem != before
-	r.mu.Unlock()
-	if changed && r.onChange != nil {
-		r.onChange()
-	}
-}
-
-func (r *reachabilityTracker) status() (last time.Time, problem string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.lastResponseAt, r.problem
-}
-
 func (c *Cluster) allStates() []*kindState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -226,7 +178,7 @@ func (c *Cluster) Status() Status {
 	last, _ := c.reachability.status()
 	f := c.infoCollector.snapshot()
 	s := Status{Account: c.account.Name, Server: c.connection.server, Version: f.GetServerVersion(),
-		LastResponseAt: last}
+		LastResponseAt: last, ListFailures: f.GetListFailures()}
 	s.Problem, s.CredentialsRejected = c.infoCollector.clusterProblem()
 	for _, k := range c.allStates() {
 		s.Kinds = append(s.Kinds, k.snapshot())

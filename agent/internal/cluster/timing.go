@@ -9,8 +9,15 @@ type timingConfig struct {
 	// denialGracePeriod is how long a kind must stay forbidden before it is dropped. A starting API server briefly
 	// forbids everything until it has loaded its roles.
 	denialGracePeriod time.Duration
-	// denialRetryInterval is how often a dropped kind is retried.
+	// denialRetryInterval is the longest wait before a forbidden kind or namespace is retried.
 	denialRetryInterval time.Duration
+	// failureReportDelay is how long a list or watch must keep failing before the failure is reported.
+	failureReportDelay time.Duration
+	// watchRecoveryDelay is how long a watch without events must stay open to end an earlier failure. The start of the
+	// response proves too little, because the first event can be an error.
+	watchRecoveryDelay time.Duration
+	// slowListDelay is how long other lists of the account wait for a list request that gets no response.
+	slowListDelay time.Duration
 	// debounceDelay is the wait after a CRD event or a change of the cluster info, because both arrive in bursts.
 	debounceDelay time.Duration
 	// rediscoverInterval is how often discovery runs when nothing triggers it.
@@ -42,7 +49,8 @@ type timingConfig struct {
 func defaultTiming() timingConfig {
 	return timingConfig{
 		retryDelay: 500 * time.Millisecond, maxRetryDelay: 30 * time.Second,
-		denialGracePeriod: 30 * time.Second, denialRetryInterval: 2 * time.Minute,
+		denialGracePeriod: 30 * time.Second, denialRetryInterval: 50 * time.Second,
+		failureReportDelay: 5 * time.Second, watchRecoveryDelay: time.Second, slowListDelay: 2 * time.Second,
 		watchCheckGracePeriod: 10 * time.Second, relistFailureDelay: 3 * time.Second,
 		debounceDelay: 300 * time.Millisecond, rediscoverInterval: 30 * time.Minute,
 		listSlotTimeout: 30 * time.Second,

@@ -19,7 +19,6 @@ func (e *sinkError) Unwrap() error { return e.err }
 // Otherwise, every blocked list would hold a decoded resource and a decoder, and the decoder's interned strings would
 // no longer be in the CPU cache when the list resumes.
 func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
-	defer func(start time.Time) { w.listProcessingTime += time.Since(start) }(time.Now())
 	if sink, ok := w.sink.(BoundedSink); ok {
 		if err := sink.WaitForCapacity(ctx); err != nil {
 			return &sinkError{err}

@@ -40,6 +40,10 @@ func addClusterStatus(out *server.AccountStatus, a accountStatus) {
 	case st.Version != "":
 		out.State.Name = server.StateHealthy
 	}
+	for _, f := range st.ListFailures {
+		out.ListFailures = append(out.ListFailures,
+			server.ListFailure{Kind: f.GetType(), Namespace: f.GetNamespace(), Reason: f.GetReason()})
+	}
 	for _, k := range st.Kinds {
 		if k.State != "unknown" { // Leave out a kind in the unknown state, because it is no longer cached.
 			out.WatchedKinds = append(out.WatchedKinds, string(k.Kind))

@@ -56,6 +56,15 @@ type AccountStatus struct {
 	ServerURL     string        `json:"Server,omitempty"`
 	ServerVersion string        `json:"Version,omitempty"`
 	Watches       []WatchStatus `json:"-"`
+	// ListFailures holds the kinds and namespaces that cannot be listed or watched.
+	ListFailures []ListFailure `json:"ListFailures,omitempty"`
+}
+
+// ListFailure identifies resources that cannot be listed or watched. An empty kind or namespace stands for all.
+type ListFailure struct {
+	Kind      string `json:"Kind,omitempty"`
+	Namespace string `json:"Namespace,omitempty"`
+	Reason    string `json:"Reason"`
 }
 
 // AccountConfig is the non-sensitive part of an account's configuration.

@@ -175,6 +175,13 @@ func (a *accountSink) MarkSynced(t cats.Type) {
 	})
 }
 
+var _ cluster.PartialSink = (*accountSink)(nil)
+
+// MarkPartlySynced implements cluster.PartialSink.
+func (a *accountSink) MarkPartlySynced(t cats.Type) {
+	a.feedStateMachine(func(time.Time) { a.session.stateMachine.PartlyLive(a.name, string(t)) })
+}
+
 // Drop implements cluster.Sink.
 func (a *accountSink) Drop(t cats.Type, reason string) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Inventory.Drop(t) }, func(now time.Time) {

@@ -12,7 +12,8 @@ import (
 
 // These errors are returned for a response body that stalls or is too large.
 var (
-	errStalled = errors.New("the response stalled")
+	// ErrStalled is returned when a read of the body blocks for longer than Transport.StallTimeout.
+	ErrStalled = errors.New("the response stalled")
 	// ErrBodyTooLarge is returned when a response body exceeds Transport.MaxBodyBytes.
 	ErrBodyTooLarge = fmt.Errorf("the response exceeds %d bytes", limits.ResponseBytes)
 )
@@ -26,10 +27,10 @@ type stallTimeoutBody struct {
 }
 
 func (p *stallTimeoutBody) Read(buf []byte) (int, error) {
-	timer := time.AfterFunc(p.timeout, func() { p.cancel(errStalled) })
+	timer := time.AfterFunc(p.timeout, func() { p.cancel(ErrStalled) })
 	n, err := p.ReadCloser.Read(buf)
-	if !timer.Stop() && err != nil && errors.Is(context.Cause(p.ctx), errStalled) {
-		err = errStalled
+	if !timer.Stop() && err != nil && errors.Is(context.Cause(p.ctx), ErrStalled) {
+		err = ErrStalled
 	}
 	return n, err
 }

@@ -28,11 +28,11 @@ func TestTransport_AbortsStalledOrOversizedResponse(t *testing.T) {
 	for _, test := range []struct {
 		path string
 		want error
-	}{{"/stalls", errStalled}, {"/stalls?limit=500", errStalled}, {"/long", ErrBodyTooLarge}, {"/long?limit=500", nil},
+	}{{"/stalls", ErrStalled}, {"/stalls?limit=500", ErrStalled}, {"/long", ErrBodyTooLarge}, {"/long?limit=500", nil},
 		{"/long?watch=true", nil}} {
 		b := &Transport{Context: t.Context(), Next: http.DefaultTransport, RateLimiter: rate.NewLimiter(rate.Inf, 1),
 			MaxBodyBytes: 1 << 10, StallTimeout: time.Minute}
-		if errors.Is(test.want, errStalled) { // On a busy machine, any response could hit the short timeout.
+		if errors.Is(test.want, ErrStalled) { // On a busy machine, any response could hit the short timeout.
 			b.StallTimeout = 50 * time.Millisecond
 		}
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+test.path, nil)
