@@ -19,6 +19,7 @@ import (
 
 // typicalValues are the metric values of a bridge with 500 mostly idle accounts.
 var typicalValues = map[string]string{
+	"fairlead_bridge_account_list_failures":                       "none",
 	"fairlead_bridge_account_unwell_seconds":                      "none",
 	"fairlead_bridge_accounts":                                    "500 connected",
 	"fairlead_bridge_accounts_over_limit_total":                   "0",
@@ -93,7 +94,7 @@ func TestMetrics_AreDocumentedAndPassLint(t *testing.T) {
 		return f.GetAttached().GetAccount() == "prod"
 	})
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
-		Problem: "no route"}}})
+		Problem: "no route", ListFailures: []*linkv1.ListFailure{{Reason: "no route"}}}}})
 	agent.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Metrics{
 			Metrics: &linkv1.Metrics{
@@ -102,6 +103,7 @@ func TestMetrics_AreDocumentedAndPassLint(t *testing.T) {
 	b.WaitFor("the unhealthy account is exported", func() bool {
 		_, text := b.Get(url)
 		return strings.Contains(text, `fairlead_bridge_account_unwell_seconds{account="ill",why="problem"}`) &&
+			strings.Contains(text, `fairlead_bridge_account_list_failures{account="ill"} 1`) &&
 			strings.Contains(text, "\nfairlead_bridge_forwarded_agents 1\n")
 	})
 	for _, loop := range []string{"session_reader", "session_writer", "session_actor", "directory"} {

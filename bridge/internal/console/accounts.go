@@ -232,8 +232,11 @@ func compareVersions(a, b string) int {
 
 // formatSyncedKinds returns how many of an account's kinds are synced, as "N of M".
 func formatSyncedKinds(a *adminv1.Account) string {
-	if n := len(a.GetKindsLive()) + len(a.GetKindsPending()); n > 0 {
+	if n := accounthealth.KindCount(a); n > 0 {
 		return fmt.Sprintf("%d of %d", len(a.GetKindsLive()), n)
+	}
+	if failing := accounthealth.FailingKinds(a); len(failing) > 0 {
+		return fmt.Sprintf("%d failing", len(failing))
 	}
 	return ""
 }

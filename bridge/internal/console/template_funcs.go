@@ -24,6 +24,7 @@ var templateFuncs = template.FuncMap{
 	"prose":   formatMessageHTML,
 	"tone":    outcomeColor,
 	"health":  accounthealth.ForAccount,
+	"failing": accounthealth.FailingKinds,
 	"count":   pluralize,
 	"number":  formatNumber,
 	"path":    pagePath,

@@ -58,6 +58,8 @@ type Target struct {
 	Agents []AgentStatus
 	// AccountProblems maps each account that an agent serves to its problem, or to "" if the account is healthy.
 	AccountProblems map[string]string
+	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
+	UnlistedResources map[string][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.
 	AccountsWithoutAgent []string
 	// Groups is the status of the groups and their rollouts. It is nil if no groups are defined.

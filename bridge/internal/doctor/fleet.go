@@ -98,7 +98,7 @@ func fleetChecks() []check {
 			}
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
-			return append(checkAccountHealth(env), checkUnservedAccounts(env)...)
+			return slices.Concat(checkAccountHealth(env), checkUnservedAccounts(env), checkUnlistedResources(env))
 		}},
 	}
 }
@@ -110,12 +110,35 @@ func checkUnservedAccounts(env *checkInput) []Finding {
 		return nil
 	}
 	names := slices.Sorted(slices.Values(env.AccountsWithoutAgent))
+	return warningFinding("no agent is connected for "+summarizeNames(names)+", so deployments fail and Spinnaker shows the last known state",
+		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))
+}
+
+// checkUnlistedResources reports the healthy accounts that cannot list some kinds. The finding is only a warning,
+// because
+// a Role may omit kinds on purpose. checkAccountHealth reports the degraded accounts.
+func checkUnlistedResources(env *checkInput) []Finding {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(env.UnlistedResources)),
+		func(name string) bool { return env.AccountProblems[name] != "" })
+	if len(names) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("account %s cannot list or watch %s, so Spinnaker does not show these resources", names[0],
+		summarizeNames(env.UnlistedResources[names[0]]))
+	if len(names) > 1 {
+		text += ". Other accounts that are not fully cached: " + summarizeNames(names[1:])
+	}
+	return warningFinding(text, fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix",
+		shell.Quote(names[0])))
+}
+
+// summarizeNames joins the first maxListedNames names, and counts the others.
+func summarizeNames(names []string) string {
 	summary := strings.Join(names[:min(len(names), maxListedNames)], ", ")
 	if omitted := len(names) - maxListedNames; omitted > 0 {
 		summary += fmt.Sprintf(" and %d more", omitted)
 	}
-	return warningFinding("no agent is connected for "+summary+", so deployments fail and Spinnaker shows the last known state",
-		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))
+	return summary
 }
 
 func isReleaseVersion(text string) bool {

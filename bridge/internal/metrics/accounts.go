@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 )
 
@@ -24,6 +25,9 @@ var (
 		"How long an account has been unhealthy, by reason: agent_away (disconnected), problem (cluster or credentials error) or refused (rejected by the bridge). Limited to the 100 longest durations.", []string{"account", "why"}, nil)
 	unhealthyCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Unhealthy accounts, by reason.",
 		[]string{"why"}, nil)
+	listFailuresDesc = prometheus.NewDesc("fairlead_bridge_account_list_failures",
+		"Kinds and namespaces that an account's agent cannot list or watch. Limited to 100 accounts, degraded accounts first.",
+		[]string{"account"}, nil)
 	dynamicDesc = prometheus.NewDesc("fairlead_bridge_dynamic_accounts",
 		"Dynamic accounts by state. Every bridge reports all dynamic accounts.", []string{"state"}, nil)
 	scanFailedDesc = prometheus.NewDesc("fairlead_bridge_scan_failed",
@@ -39,6 +43,7 @@ func (*accountCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- accountsDesc
 	out <- unhealthyDurationDesc
 	out <- unhealthyCountDesc
+	out <- listFailuresDesc
 	out <- dynamicDesc
 	out <- scanFailedDesc
 	out <- scanRejectedDesc
@@ -54,6 +59,7 @@ type unhealthyAccount struct {
 func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	m.collectDynamicAccounts(out)
 	all, _, _ := m.Registry.List()
+	collectListFailures(out, all)
 	paused, released := m.Registry.PausedAccounts(), m.Registry.ReleasedAccounts()
 	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
 	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
@@ -94,6 +100,25 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 			since = max(now.Sub(u.since), 0).Seconds()
 		}
 		out <- prometheus.MustNewConstMetric(unhealthyDurationDesc, prometheus.GaugeValue, since, u.account, u.reason)
+	}
+}
+
+// collectListFailures exports a series for up to maxUnhealthySeries connected accounts that have list failures.
+func collectListFailures(out chan<- prometheus.Metric, all []accounts.Account) {
+	var degraded, others []accounts.Account
+	for _, a := range all {
+		switch {
+		case !a.IsConnected() || len(a.Facts.GetListFailures()) == 0:
+		case a.Facts.GetProblem() != "":
+			degraded = append(degraded, a)
+		default:
+			others = append(others, a)
+		}
+	}
+	failing := slices.Concat(degraded, others)
+	for _, a := range failing[:min(len(failing), maxUnhealthySeries)] {
+		out <- prometheus.MustNewConstMetric(listFailuresDesc, prometheus.GaugeValue,
+			float64(len(a.Facts.GetListFailures())), a.Declaration.GetName())
 	}
 }
 

@@ -73,11 +73,7 @@ func (sess *session) dispatchActions() {
 				sess.assignFailures = append(sess.assignFailures, act.Assigned)
 			}
 		case link.StoreFacts:
-			account := act.Facts.GetAccount()
-			if _, busy := sess.pendingClusterInfo[account]; !busy {
-				sess.pendingActions = append(sess.pendingActions, action)
-			}
-			sess.pendingClusterInfo[account] = act.Facts
+			sess.queueClusterInfo(act.Facts)
 		default:
 			sess.pendingActions = append(sess.pendingActions, action)
 		}
@@ -98,11 +94,13 @@ func (sess *session) applyEvent(n link.Note) {
 		sess.acceptedAccounts[n.Account] = true
 	case link.NoteWithdrawn:
 		delete(sess.acceptedAccounts, n.Account)
+		delete(sess.reportedHealth, n.Account)
 		delete(sess.standbyAccounts, n.Account)
 		delete(sess.attachEpochs, n.Account)
 	case link.NoteAttached:
 		delete(sess.rowGroupsInSync, n.Account)
 		sess.markAttached(n)
+		sess.restoreListFailures(n.Account)
 	case link.NoteContinued:
 		sess.markAttached(n)
 	case link.NoteDetached:

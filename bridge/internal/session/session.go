@@ -62,6 +62,8 @@ type session struct {
 	// last write failed.
 	pendingClusterInfo map[string]*linkv1.Facts
 	unsavedClusterInfo map[string]bool
+	// reportedHealth holds the problem and the list failures that the agent last reported for each account.
+	reportedHealth map[string]reportedHealth
 	// standbyAccounts holds the accounts that this session serves but is not caching. takeoverEpochs has an entry for
 	// each account that the assigner has allowed this session to take over. The value is the epoch of the session that
 	// currently caches the account. everAttachedAccounts holds the accounts that this session has ever attached.
@@ -108,6 +110,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		rowGroupsInSync:      map[string]map[cats.Group]bool{},
 		pendingClusterInfo:   map[string]*linkv1.Facts{},
 		unsavedClusterInfo:   map[string]bool{},
+		reportedHealth:       map[string]reportedHealth{},
 		standbyAccounts:      map[string]bool{},
 		takeoverEpochs:       map[string]uint64{},
 		everAttachedAccounts: map[string]bool{},

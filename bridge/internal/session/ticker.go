@@ -13,6 +13,9 @@ import (
 // clusterInfoRetryTicks is the number of one-second ticks between attempts to store cluster info after a failure.
 const clusterInfoRetryTicks = 10
 
+// listFailureCheckTicks is the number of ticks between checks for list failures that another replica has overwritten.
+const listFailureCheckTicks = 3
+
 // sessionTicker calls tick on every session once per second. One timer serves thousands of mostly idle sessions, and it
 // runs only while there are sessions.
 type sessionTicker struct {
@@ -82,6 +85,9 @@ func (sess *session) tick(ticks int) {
 		leaving = sess.stateMachine.Leaving()
 		if ticks%clusterInfoRetryTicks == 0 {
 			sess.retryUnsavedClusterInfo()
+		}
+		if ticks%listFailureCheckTicks == 0 {
+			sess.restoreAllListFailures()
 		}
 	})
 	if leaving {

@@ -96,6 +96,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	list = l.withRejectedAccounts(l.withDynamicAccounts(list))
 	for _, a := range list {
+		excludeFailingKinds(a)
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
 	}
@@ -185,6 +186,7 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 	}
 	if a.IsConnected() {
 		m.State, m.ConnectedSince = "connected", timestamppb.New(a.ConnectedSince)
+		m.ListFailures = listFailuresToProto(a.Facts.GetListFailures())
 	}
 	if !a.LastSeen.IsZero() {
 		m.LastSeen = timestamppb.New(a.LastSeen)

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -112,9 +113,11 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 	default:
 		add("problem", "fault", problem, suggestFix(problem))
 	}
-	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" {
+	list = append(list, listFailureFindings(a)...)
+	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" &&
+		!slices.ContainsFunc(a.GetListFailures(), affectsAllResources) {
 		add("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
-			n+len(a.GetKindsLive()), strings.Join(a.GetKindsPending(), ", ")),
+			accounthealth.KindCount(a), strings.Join(a.GetKindsPending(), ", ")),
 			fmt.Sprintf("the initial sync can take a few minutes. If it does not finish, run \"fairlead account resync %s\" to see which kinds differ, "+
 				"and check the agent's /watches endpoint for failed watches", shell.Quote(name)))
 	}
@@ -133,6 +136,9 @@ func suggestFix(problem string) string {
 	case has("the new configuration cannot be used", "what is new cannot be used"):
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
+	case strings.HasPrefix(problem, "cannot cache "):
+		return "apply the fix of each kind or namespace that cannot be listed or watched. The agent retries within a minute. " +
+			"Until then, Spinnaker shows outdated resources or none"
 	case has("unauthorized", "401", "must be logged in", "credentials"):
 		return "update the account's kubeconfig, token or Vault secret. The agent loads new credentials within seconds, without a restart"
 	case has("forbidden", "403", "cannot list", "cannot watch"):

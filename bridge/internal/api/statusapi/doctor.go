@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -52,11 +53,16 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 			Rejected:       true,
 		})
 	}
-	target.AccountProblems = map[string]string{}
+	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
 	registered, _, _ := s.Registry.List()
 	for _, a := range registered {
 		if a.IsConnected() {
-			target.AccountProblems[a.Declaration.GetName()] = a.Facts.GetProblem()
+			name := a.Declaration.GetName()
+			target.AccountProblems[name] = a.Facts.GetProblem()
+			for _, f := range a.Facts.GetListFailures() {
+				target.UnlistedResources[name] = append(target.UnlistedResources[name],
+					accounthealth.DescribeResources(f.GetType(), f.GetNamespace()))
+			}
 		} else {
 			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, a.Declaration.GetName())
 		}

@@ -75,13 +75,16 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	output.PrintRow(w, "AGENT", a.GetAgent())
 	output.PrintRow(w, "BRIDGES", output.TruncateList(a.GetBridges()))
 	output.PrintRow(w, "KUBERNETES", a.GetServerVersion())
-	output.PrintRow(w, "NAMESPACES", fmt.Sprint(a.GetNamespaces()))
+	output.PrintRow(w, "NAMESPACES", formatNamespaceCount(a))
 	if live, pending := a.GetKindsLive(), a.GetKindsPending(); len(live)+len(pending) == 0 &&
 		a.GetState() == "connected" {
 		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
 	} else {
 		output.PrintRow(w, "KINDS LIVE", strings.Join(live, ", "))
 		output.PrintRow(w, "KINDS PENDING", strings.Join(pending, ", "))
+	}
+	if failing := accounthealth.FailingKinds(a); len(failing) > 0 {
+		output.PrintRow(w, "KINDS FAILING", strings.Join(failing, ", "))
 	}
 	output.PrintRow(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
 	if len(r.GetFindings()) == 0 {

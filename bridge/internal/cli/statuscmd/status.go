@@ -53,12 +53,16 @@ of all bridges.`,
 }
 
 // printHealthSummary prints the number of accounts for each health value. For each value except Healthy, it also prints
-// the first few account names.
+// the first few account names. A last row names the accounts with a kind or namespace that cannot be listed.
 func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 	names := map[accounthealth.Health][]string{}
+	var incomplete []string
 	for _, a := range accounts {
 		health := accounthealth.ForAccount(a)
 		names[health] = append(names[health], a.GetName())
+		if len(a.GetListFailures()) > 0 {
+			incomplete = append(incomplete, a.GetName())
+		}
 	}
 	output.PrintRow(w, "ACCOUNTS", fmt.Sprint(len(accounts)))
 	for _, health := range accounthealth.All() {
@@ -71,6 +75,9 @@ func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
 			text += " (" + output.TruncateList(list) + ")"
 		}
 		fmt.Fprintf(w, "  %s\t%s\n", health, output.OneLine(text))
+	}
+	if len(incomplete) > 0 {
+		output.PrintRow(w, "NOT FULLY CACHED", fmt.Sprintf("%d (%s)", len(incomplete), output.TruncateList(incomplete)))
 	}
 }
 

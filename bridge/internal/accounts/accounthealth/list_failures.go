@@ -1,0 +1,52 @@
+package accounthealth
+
+import (
+	"slices"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// FailingKinds returns the sorted kinds that the agent cannot list or watch in some or all namespaces. The bridge
+// reports these kinds neither as live nor as pending.
+func FailingKinds(a *adminv1.Account) (kinds []string) {
+	for _, f := range a.GetListFailures() {
+		if f.GetKind() != "" {
+			kinds = append(kinds, f.GetKind())
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
+// FailingNamespaces returns the namespaces in which the agent cannot list any kind.
+func FailingNamespaces(a *adminv1.Account) (namespaces []string) {
+	for _, f := range a.GetListFailures() {
+		if f.GetKind() == "" && f.GetNamespace() != "" {
+			namespaces = append(namespaces, f.GetNamespace())
+		}
+	}
+	return namespaces
+}
+
+// KindCount returns the number of kinds that the account should cache. It returns 0 if that number is unknown, because
+// another bridge caches the account.
+func KindCount(a *adminv1.Account) int {
+	n := len(a.GetKindsLive()) + len(a.GetKindsPending())
+	if n == 0 {
+		return 0
+	}
+	return n + len(FailingKinds(a))
+}
+
+// DescribeResources returns the resources that a list failure affects, such as "pod in namespace shop".
+func DescribeResources(kind, namespace string) string {
+	switch {
+	case kind == "" && namespace == "":
+		return "any kind"
+	case kind == "":
+		return "any kind in namespace " + namespace
+	case namespace == "":
+		return kind
+	}
+	return kind + " in namespace " + namespace
+}

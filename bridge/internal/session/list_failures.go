@@ -1,0 +1,57 @@
+package session
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// Every replica of an agent reports cluster info, and the registry keeps the latest report. The list failures must
+// come from the replica that caches the account, because a standby replica may have stopped its watches. The functions
+// in this file restore them. Their callers hold the session lock.
+
+// reportedHealth is the part of an account's cluster info that depends on the state of one replica's watches.
+type reportedHealth struct {
+	problem      string
+	listFailures []*linkv1.ListFailure
+}
+
+// queueClusterInfo queues a write of an account's cluster info, which replaces any write that has not started.
+func (sess *session) queueClusterInfo(f *linkv1.Facts) {
+	account := f.GetAccount()
+	if _, busy := sess.pendingClusterInfo[account]; !busy {
+		sess.pendingActions = append(sess.pendingActions, link.StoreFacts{Facts: f})
+	}
+	sess.pendingClusterInfo[account] = f
+	sess.reportedHealth[account] = reportedHealth{problem: f.GetProblem(), listFailures: f.GetListFailures()}
+}
+
+// restoreListFailures stores the list failures that this session reported for account, if another replica's report has
+// replaced them.
+func (sess *session) restoreListFailures(account string) {
+	reported, hasReported := sess.reportedHealth[account]
+	if _, busy := sess.pendingClusterInfo[account]; busy || !hasReported {
+		return
+	}
+	stored, _ := sess.service.cfg.Accounts.Get(account)
+	if stored.Facts == nil || slices.EqualFunc(stored.Facts.GetListFailures(), reported.listFailures,
+		func(a, b *linkv1.ListFailure) bool { return proto.Equal(a, b) }) {
+		return
+	}
+	f := proto.CloneOf(stored.Facts)
+	f.Problem, f.ListFailures = reported.problem, reported.listFailures
+	sess.queueClusterInfo(f)
+}
+
+// restoreAllListFailures calls restoreListFailures for the attached accounts that have list failures. It skips the
+// others, so that the problem of a standby replica stays visible.
+func (sess *session) restoreAllListFailures() {
+	for account := range sess.attachEpochs {
+		if len(sess.reportedHealth[account].listFailures) > 0 && sess.hangup == nil {
+			sess.restoreListFailures(account)
+		}
+	}
+}
