@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
+	"strings"
 
-	"golang.org/x/net/http/httpproxy"
+	"github.com/fairlead/fairlead/internal/netproxy"
 )
 
 // LookupVariable returns the value of the first named environment variable that is set. The kubeconfig's variables, e,
@@ -43,15 +43,12 @@ func (c *Cloud) transportOption(e Environment) (func(*http.Transport), error) {
 			return nil, errors.New(file + " contains no certificate")
 		}
 	}
-	proxies := httpproxy.Config{
-		HTTPProxy:  c.LookupVariable(e, "HTTP_PROXY", "http_proxy"),
-		HTTPSProxy: c.LookupVariable(e, "HTTPS_PROXY", "https_proxy"),
-		NoProxy:    c.LookupVariable(e, "NO_PROXY", "no_proxy"),
-	}
-	proxyFunc := proxies.ProxyFunc()
+	proxies := netproxy.FromEnvironment(func(name string) string {
+		return c.LookupVariable(e, strings.ToUpper(name), strings.ToLower(name))
+	})
 	return func(t *http.Transport) {
 		if proxied {
-			t.Proxy = func(r *http.Request) (*url.URL, error) { return proxyFunc(r.URL) }
+			t.Proxy = proxies.ProxyURL
 		}
 		if rootCAs != nil {
 			t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: rootCAs}

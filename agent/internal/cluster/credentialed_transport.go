@@ -19,6 +19,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
+	"github.com/fairlead/fairlead/internal/netproxy"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
@@ -150,8 +151,12 @@ func newCredentialedTransport(account config.Account, access *credentials.Cluste
 	if err != nil {
 		return nil, fmt.Errorf("credentials for API server %s: %w", server, err)
 	}
+	proxy := c.Proxy
+	if proxy == nil {
+		proxy = utilnet.NewProxierWithNoProxyCIDR(netproxy.FromEnvironment(os.Getenv).ProxyURL)
+	}
 	base := utilnet.SetTransportDefaults(&http.Transport{
-		Proxy:               c.Proxy, // If c.Proxy is nil, SetTransportDefaults uses the proxy from the environment.
+		Proxy:               proxy,
 		TLSClientConfig:     tlsConfig,
 		TLSHandshakeTimeout: 10 * time.Second,
 		DialContext:         transportConfig.DialHolder.Dial,

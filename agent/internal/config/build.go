@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/yamltree"
 	"github.com/fairlead/fairlead/proto/certfile"
 	"github.com/fairlead/fairlead/proto/proof"
@@ -219,6 +220,9 @@ func (b *builder) buildClouddriver(d *configDocument) {
 		b.addWarning("clouddriver.tls.cacertFile", "ignored because clouddriver.tls.pin takes precedence")
 	}
 	out.Insecure, out.NoProxy = plaintext, in.NoProxy
+	if _, err := netproxy.FromEnvironment(b.getenv).ForAddress(out.Address); err != nil && !out.NoProxy {
+		b.addErrorf("%v", err)
+	}
 	switch {
 	case plaintext && (out.TLS.CACertFile != "" || out.TLS.Proxied):
 		b.addErrorf("clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls; remove one of the settings")

@@ -26,7 +26,14 @@ const pageHeader = "# Agent configuration\n\n" +
 	"    kubernetes:\n" +
 	"      accounts:\n" +
 	"        - name: prod-eu\n" +
-	"          serviceAccount: true\n"
+	"          serviceAccount: true\n" +
+	"\n## Outbound proxy\n\n" +
+	"Agents, bridges and the CLI read `HTTPS_PROXY` and `NO_PROXY`, in upper or lower case, as kubectl does. An invalid URL is an error.\n\n" +
+	"    HTTPS_PROXY=https://svc:p%40ss@proxy.example.com:3128    # http (the default), https, socks5 or socks5h\n" +
+	"    NO_PROXY=.corp.example.com,registry.example.com:443,10.0.0.0/8\n" +
+	"    SSL_CERT_FILE=/etc/proxy/ca.crt                          # if an https proxy has a private CA\n\n" +
+	"The proxy resolves host names, so a CIDR in `NO_PROXY` matches only IP addresses. Only `https` encrypts the proxy's password.\n" +
+	"For an API server, the kubeconfig's `proxy-url` takes precedence, and its `certificate-authority` must also verify an `https` proxy.\n"
 
 // pageSections are the tables of the page. A key belongs to the first section whose prefix matches.
 var pageSections = []struct{ title, prefix, note string }{

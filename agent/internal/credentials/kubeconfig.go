@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
+	"github.com/fairlead/fairlead/internal/netproxy"
 )
 
 // ClusterAccess holds the address and credentials of an API server.
@@ -177,11 +178,8 @@ func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 	case c.InsecureSkipTLSVerify && (len(c.CAData) > 0 || c.CAFile != ""):
 		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", caField)
 	}
-	if c.ProxyURL != "" {
-		proxy, err := url.Parse(c.ProxyURL)
-		if err != nil || proxy.Host == "" || !slices.Contains([]string{"http", "https", "socks5"}, proxy.Scheme) {
-			return errors.New("proxy-url: invalid proxy URL; use http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT")
-		}
+	if err := netproxy.ValidateKubeconfigURL(c.ProxyURL); err != nil {
+		return err
 	}
 	if u.Provider != nil {
 		if u.Exec != nil {

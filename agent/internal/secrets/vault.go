@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -116,7 +117,7 @@ func (t VaultTLS) digest() (sum [sha256.Size]byte) {
 // newAPIClient returns a client without a token. It makes no network requests.
 func (v VaultConfig) newAPIClient() (*api.Client, error) {
 	transport := &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
+		Proxy:               netproxy.FromEnvironment(os.Getenv).ProxyURL,
 		ForceAttemptHTTP2:   true,
 		IdleConnTimeout:     90 * time.Second,
 		MaxIdleConnsPerHost: 4,

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -79,7 +81,9 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	if err == nil && creds.nonce != nil {
 		proofTimer := time.AfterFunc(challengeTimeout, c.cancel)
 		err = s.answerChallenge(stream, creds)
-		proofTimer.Stop()
+		if !proofTimer.Stop() {
+			err = fmt.Errorf("no data received from the bridge for %s; %s", challengeTimeout, noResponseAdvice)
+		}
 	}
 	if err != nil {
 		s.dropRejectedCredentials(err)
@@ -92,8 +96,9 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 		s.conn = c
 		s.stateMachine.Connected(now)
 	})
-	c.wg.Go(func() { c.readSession(stream) })
-	c.wg.Go(func() { c.writeSession(stream) })
+	activity := newStreamActivity("session")
+	c.wg.Go(func() { c.readSession(stream, activity) })
+	c.wg.Go(func() { c.writeSession(stream, activity) })
 	if creds.certificate != nil && s.cfg.ClientCert == nil {
 		c.wg.Go(func() { c.runRenewLoop(address) })
 	}
@@ -135,6 +140,13 @@ func (c *connection) result(parent context.Context) connectionResult {
 		if c.disconnectAction.Reason != "" {
 			result.reason = c.disconnectAction.Reason
 		}
+		if c.disconnectAction.Code == linkv1.Close_CODE_SILENCE {
+			advice := noResponseAdvice
+			if c.accepted {
+				advice = silenceAdvice
+			}
+			result.reason += "; " + advice
+		}
 	}
 	if result.reason == "" && parent.Err() != nil {
 		result.reason = "the agent is shutting down"
@@ -156,6 +168,14 @@ func (c *connection) fail(err error) {
 	}
 	c.mu.Unlock()
 	c.cancel()
+}
+
+// failStream is like fail, for an error that a stream's reader received.
+func (c *connection) failStream(activity *streamActivity, err error) {
+	if reason := activity.explainInterruption(err); reason != "" {
+		err = errors.New(reason)
+	}
+	c.fail(err)
 }
 
 // close closes the connection after the session stream's writer has sent the remaining frames.

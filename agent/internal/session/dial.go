@@ -1,18 +1,23 @@
 package session
 
 import (
+	"context"
 	"crypto/tls"
+	"net"
+	"os"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // dialer creates gRPC connections to bridges.
 type dialer struct {
-	cfg Config
+	cfg     Config
+	proxies *netproxy.Environment
 }
 
 func newDialer(cfg Config) (*dialer, error) {
@@ -21,7 +26,19 @@ func newDialer(cfg Config) (*dialer, error) {
 			return nil, err
 		}
 	}
-	return &dialer{cfg: cfg}, nil
+	d := &dialer{cfg: cfg, proxies: netproxy.FromEnvironment(os.Getenv)}
+	if _, err := d.proxyFor(cfg.Address); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// proxyFor returns the outbound proxy for address, or nil if the connection is direct.
+func (d *dialer) proxyFor(address string) (*netproxy.Proxy, error) {
+	if d.cfg.NoProxy {
+		return nil, nil
+	}
+	return d.proxies.ForAddress(address)
 }
 
 // dial creates a client connection. certificate is the TLS client certificate, and may be nil.
@@ -32,13 +49,15 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		if err != nil {
 			return nil, err
 		}
-		transport = credentials.NewTLS(cfg)
+		transport = newExplainingCredentials(cfg)
 	}
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes),
 			grpc.MaxCallSendMsgSize(link.MaxFrameBytes)),
 		grpc.WithDisableServiceConfig(),
+		// Disable gRPC's own proxy support, which sends plain HTTP to every proxy, regardless of the URL's scheme.
+		grpc.WithNoProxy(),
 		grpc.WithUserAgent("fairlead-agent/" + d.cfg.AgentInfo.GetVersion()),
 		// Use static flow control windows. Dynamic window sizing sends a ping after each small incoming frame. After a
 		// restart, those pings would cost more bytes than the comparison of cache digests with the bridge.
@@ -48,10 +67,47 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		options = append(options, grpc.WithPerRPCCredentials(bearerCredentials{d.cfg.ProxyTokenSource,
 			d.cfg.Plaintext}))
 	}
-	if d.cfg.NoProxy {
-		options = append(options, grpc.WithNoProxy())
+	proxy, err := d.proxyFor(address)
+	if err != nil {
+		return nil, err
+	}
+	if proxy != nil {
+		// The passthrough scheme leaves name resolution to the proxy.
+		return grpc.NewClient("passthrough:///"+address, append(options, grpc.WithContextDialer(proxy.Dial))...)
 	}
 	return grpc.NewClient(address, options...)
+}
+
+// explainingCredentials are TLS credentials that explain a failed handshake, before gRPC reduces the error to text.
+type explainingCredentials struct {
+	credentials.TransportCredentials
+}
+
+func newExplainingCredentials(cfg *tls.Config) explainingCredentials {
+	verify := cfg.VerifyConnection
+	cfg.VerifyConnection = func(state tls.ConnectionState) error {
+		err := verify(state)
+		if err != nil && len(state.PeerCertificates) > 0 {
+			return explainCertificateError(err, state.PeerCertificates[0])
+		}
+		return err
+	}
+	return explainingCredentials{credentials.NewTLS(cfg)}
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (c explainingCredentials) ClientHandshake(ctx context.Context, authority string,
+	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, raw)
+	if err != nil {
+		return nil, nil, explainHandshakeError(err)
+	}
+	return conn, info, nil
+}
+
+// Clone implements credentials.TransportCredentials.
+func (c explainingCredentials) Clone() credentials.TransportCredentials {
+	return explainingCredentials{c.TransportCredentials.Clone()}
 }
 
 // flowControlWindowBytes is how much unread data a bridge may send, such as an operation's input or a page of requested

@@ -204,8 +204,8 @@ func (s *Session) dropRejectedCredentials(err error) {
 	}
 }
 
-// handleAuthError reports whether err is an authentication or authorization error. If so, it also invalidates the
-// cached proxy token.
+// handleAuthError reports whether a bridge rejected the agent's credentials. It invalidates the cached proxy token
+// after any authentication or authorization error.
 func (s *Session) handleAuthError(err error) bool {
 	if code := status.Code(err); code != codes.Unauthenticated && code != codes.PermissionDenied {
 		return false
@@ -213,7 +213,9 @@ func (s *Session) handleAuthError(err error) bool {
 	if s.cfg.ProxyTokenSource != nil {
 		s.cfg.ProxyTokenSource.Invalidate()
 	}
-	return true
+	// HTTP 401 or 403 from a proxy says nothing about the certificate, which the agent may be unable to replace.
+	proxyStatus, _ := httpStatus(status.Convert(err))
+	return proxyStatus == 0
 }
 
 // answerChallenge verifies that the challenge on the session stream comes from a trusted bridge, and responds to it.

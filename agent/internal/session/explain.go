@@ -19,19 +19,11 @@ func explainError(err error) string {
 	if !ok {
 		return err.Error()
 	}
-	if httpStatus, fromProxy := strings.CutPrefix(st.Message(),
-		"unexpected HTTP status code received from server: "); fromProxy {
-		// The response came from a proxy. A bridge always responds with a gRPC status, and the gRPC library uses this
-		// message only for other responses.
-		httpStatus, _, _ = strings.Cut(httpStatus, ";")
-		if strings.HasPrefix(httpStatus, "413") {
-			// nginx counts a whole stream as one request body, and limits it to client_max_body_size (1m by default;
-			// see ngx_http_core_module).
-			return "a proxy between the agent and the bridge limits the request size (HTTP " + httpStatus +
-				"); allow request bodies of any size on the route for agents (in nginx, client_max_body_size 0)"
-		}
-		return fmt.Sprintf("a proxy between the agent and the bridge returned HTTP %s; "+
-			"check that the proxy accepts the token from clouddriver.auth.token or tokenCommand, forwards gRPC, and keeps idle streams open", httpStatus)
+	if code, text := httpStatus(st); code != 0 {
+		return explainHTTPStatus(code, text)
+	}
+	if reason := explainNetworkError(st); reason != "" {
+		return reason
 	}
 	switch st.Code() {
 	case codes.Unauthenticated:

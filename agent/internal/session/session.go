@@ -340,8 +340,11 @@ func (s *Session) recordDisconnect(address string, result connectionResult, dela
 	if result.permanentFailure {
 		level = slog.LevelError
 	}
-	s.cfg.Log.Log(context.Background(), level, "not connected to a bridge", "address", address, "reason", problem,
-		"next_try", delay.Round(time.Millisecond).String())
+	attributes := []any{"address", address, "reason", problem, "next_try", delay.Round(time.Millisecond).String()}
+	if proxy, _ := s.dialer.proxyFor(address); proxy != nil { // An invalid proxy is already in the reason.
+		attributes = append(attributes, "proxy", proxy.String())
+	}
+	s.cfg.Log.Log(context.Background(), level, "not connected to a bridge", attributes...)
 }
 
 // runActionLoop handles the state machine's actions in order until ctx is canceled, and then waits for the goroutines

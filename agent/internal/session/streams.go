@@ -12,14 +12,15 @@ import (
 	"github.com/fairlead/fairlead/proto/compress"
 )
 
-func (c *connection) readSession(stream agentv1.AgentService_SessionClient) {
+func (c *connection) readSession(stream agentv1.AgentService_SessionClient, activity *streamActivity) {
 	for {
 		frame, err := stream.Recv()
 		if err != nil {
 			c.session.dropRejectedCredentials(err)
-			c.fail(err)
+			c.failStream(activity, err)
 			return
 		}
+		activity.recordReceived()
 		c.session.feedStateMachine(func(now time.Time) { c.session.stateMachine.ReceivedSession(now, frame) })
 		if w := frame.GetWelcome(); w != nil && c.isAccepted() {
 			c.handleWelcome(w)
@@ -44,7 +45,7 @@ func (c *connection) handleWelcome(w *linkv1.Welcome) {
 	s.cfg.Log.Info("connected to a bridge", "bridge", w.GetBridge(), "session", w.GetSession())
 }
 
-func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
+func (c *connection) writeSession(stream agentv1.AgentService_SessionClient, activity *streamActivity) {
 	s := c.session
 	reporter := trustReporter{trust: s.cfg.Trust, plaintext: s.cfg.Plaintext}
 	for {
@@ -70,6 +71,7 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 			c.handleSendError(err)
 			return
 		}
+		activity.recordSent()
 	}
 }
 
@@ -108,36 +110,42 @@ func (c *connection) openStreams(secret string) {
 		c.fail(err)
 		return
 	}
+	inventoryActivity, operationsActivity := newStreamActivity("inventory"), newStreamActivity("operations")
 	c.wg.Go(func() {
-		receiveLoop(c, inventory.Recv, func(now time.Time, f *linkv1.InventoryDown) {
+		receiveLoop(c, inventoryActivity, inventory.Recv, func(now time.Time, f *linkv1.InventoryDown) {
 			s.stateMachine.ReceivedInventory(now, f)
 		})
 	})
 	c.wg.Go(func() {
-		receiveLoop(c, operations.Recv, func(now time.Time, f *linkv1.OperationDown) {
+		receiveLoop(c, operationsActivity, operations.Recv, func(now time.Time, f *linkv1.OperationDown) {
 			s.stateMachine.ReceivedOperation(now, f)
 		})
 	})
 	c.wg.Go(func() {
-		sendLoop(c, s.wakeInventoryWriter, s.stateMachine.NextInventory, s.metrics.instrumentSend(inventory.Send))
+		sendLoop(c, inventoryActivity, s.wakeInventoryWriter, s.stateMachine.NextInventory,
+			s.metrics.instrumentSend(inventory.Send))
 	})
-	c.wg.Go(func() { sendLoop(c, s.wakeOperationWriter, s.stateMachine.NextOperation, operations.Send) })
+	c.wg.Go(func() {
+		sendLoop(c, operationsActivity, s.wakeOperationWriter, s.stateMachine.NextOperation, operations.Send)
+	})
 }
 
 // receiveLoop passes a stream's frames to feed until the stream closes.
-func receiveLoop[F any](c *connection, recv func() (*F, error), feed func(time.Time, *F)) {
+func receiveLoop[F any](c *connection, activity *streamActivity, recv func() (*F, error), feed func(time.Time, *F)) {
 	for {
 		frame, err := recv()
 		if err != nil {
-			c.fail(err)
+			c.failStream(activity, err)
 			return
 		}
+		activity.recordReceived()
 		c.session.feedStateMachine(func(now time.Time) { feed(now, frame) })
 	}
 }
 
 // sendLoop sends a stream's frames until the connection closes.
-func sendLoop[F any](c *connection, wakeup <-chan struct{}, next func() *F, send func(*F) error) {
+func sendLoop[F any](c *connection, activity *streamActivity, wakeup <-chan struct{}, next func() *F,
+	send func(*F) error) {
 	s := c.session
 	for {
 		frame := nextFrame(s, next)
@@ -153,5 +161,6 @@ func sendLoop[F any](c *connection, wakeup <-chan struct{}, next func() *F, send
 			c.handleSendError(err)
 			return
 		}
+		activity.recordSent()
 	}
 }
