@@ -21,6 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -114,7 +115,6 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 	}
 	rule := &ruleVerifier{TokenRule: r, discoveryLock: make(chan struct{}, 1)}
 	transport := &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
 		TLSHandshakeTimeout: issuerRequestTimeout,
 		IdleConnTimeout:     time.Minute,
 	}
@@ -131,7 +131,7 @@ func newRuleVerifier(r TokenRule) (*ruleVerifier, error) {
 	}
 	rule.client = &http.Client{
 		Transport: &rateLimitedTransport{limiter: rate.NewLimiter(issuerRequestsPerSecond, issuerRequestBurst),
-			next: &bearerTransport{file: r.TokenFile, next: transport}},
+			next: &bearerTransport{file: r.TokenFile, next: netproxy.FromEnvironment(os.Getenv).Transport(transport)}},
 		Timeout: issuerRequestTimeout,
 		// Do not follow redirects, which would leak the bearer token.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

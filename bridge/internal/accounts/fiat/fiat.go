@@ -16,12 +16,14 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/netproxy"
 )
 
 // Accounts is the part of accounts.Registry that a Syncer uses.
@@ -57,9 +59,11 @@ type Syncer struct {
 // New returns a Syncer.
 func New(opts Options) *Syncer {
 	opts.URL = strings.TrimSuffix(opts.URL, "/")
+	// Disable keep-alives, because syncs are rare and nothing would close the idle connections.
+	transport := netproxy.FromEnvironment(os.Getenv).Transport(&http.Transport{DisableKeepAlives: true})
 	// Fiat responds only after it has resolved all users, which can take minutes. Waiting for the response prevents
 	// overlapping syncs.
-	return &Syncer{opts: opts, client: &http.Client{Timeout: periodicSyncInterval}}
+	return &Syncer{opts: opts, client: &http.Client{Transport: transport, Timeout: periodicSyncInterval}}
 }
 
 // Run triggers syncs whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.

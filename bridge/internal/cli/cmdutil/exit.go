@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/internal/netproxy"
 )
 
 // The exit codes, as documented in docs/operate.md and "fairlead help exit-codes".
@@ -76,6 +77,9 @@ func ErrorMessage(err error) string {
 
 // ExplainError converts the error of an API call to an actionable message with an exit code.
 func (o *Options) ExplainError(err error) error {
+	if proxyErr := (*netproxy.Error)(nil); errors.As(err, &proxyErr) {
+		return NewError(ExitUnreachable, "cannot connect to "+o.DescribeBridge()+": "+proxyErr.Error())
+	}
 	if reason := o.explainTLSError(err); reason != "" {
 		return NewError(ExitUnreachable, reason)
 	}

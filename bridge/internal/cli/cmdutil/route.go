@@ -74,7 +74,11 @@ func (o *Options) BridgeRoute() (BridgeRoute, error) {
 		return BridgeRoute{}, UsageErrorf("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required with --bridge or " +
 			"FAIRLEAD_BRIDGE; specify a file that contains a user token or the bridge's admin token (admin.tokenFile)")
 	}
-	return BridgeRoute{URL: strings.TrimRight(bridge, "/"), Transport: directTransport(config)}, nil
+	transport, err := directTransport(address, config)
+	if err != nil {
+		return BridgeRoute{}, err
+	}
+	return BridgeRoute{URL: strings.TrimRight(bridge, "/"), Transport: transport}, nil
 }
 
 func (o *Options) isGlobalFlagSet(name string) bool {

@@ -6,22 +6,29 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
 // directTransport returns the transport for a bridge that is reached by its URL.
-func directTransport(config *tls.Config) http.RoundTripper {
-	if config == nil {
-		return http.DefaultTransport
+func directTransport(bridge *url.URL, config *tls.Config) (http.RoundTripper, error) {
+	proxies := netproxy.FromEnvironment(os.Getenv)
+	proxy, err := proxies.ForURL(bridge)
+	if err != nil {
+		return nil, UsageErrorf("%v", err)
+	}
+	if config == nil && proxy == nil {
+		return http.DefaultTransport, nil
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	// Disable keep-alives, because a command makes few calls and nothing would close the idle connections.
 	transport.DisableKeepAlives = true
 	transport.TLSClientConfig = config
-	return transport
+	return proxies.Transport(transport), nil
 }
 
 // tlsConfig returns the TLS settings for --pin or --ca-file, or nil if neither is set.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // Accept the same kubeconfigs as kubectl.
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/fairlead/fairlead/internal/netproxy"
 )
 
 // DefaultNamespace is the namespace that Spinnaker's installers use by default.
@@ -78,12 +81,20 @@ func LoadCluster(s ClusterSelection) (*Cluster, error) {
 	case s.KubeconfigPath != "":
 		return nil, fmt.Errorf("kubeconfig %s has no contexts; specify another file with --bridge-kubeconfig", files)
 	}
+	if context != nil && raw.Clusters[context.Cluster] != nil {
+		if err := netproxy.ValidateKubeconfigURL(raw.Clusters[context.Cluster].ProxyURL); err != nil {
+			return nil, fmt.Errorf("cannot use context %q in kubeconfig %s: %w", name, files, err)
+		}
+	}
 	config, err := loader.ClientConfig()
 	if context == nil && clientcmd.IsEmptyConfig(err) {
 		return nil, fmt.Errorf("%w at %s", ErrNoKubeconfig, files)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot use context %q in kubeconfig %s: %w", name, files, err)
+	}
+	if err := validateEnvironmentProxy(config); err != nil {
+		return nil, err
 	}
 	config.WarningHandler = rest.NoWarnings{}
 	cluster := &Cluster{
@@ -100,6 +111,19 @@ func LoadCluster(s ClusterSelection) (*Cluster, error) {
 	}
 	cluster.Namespace = cmp.Or(s.Namespace, namespace, DefaultNamespace)
 	return cluster, nil
+}
+
+// validateEnvironmentProxy returns an error if the proxy variable for config's API server is invalid. client-go would
+// ignore the variable and connect directly.
+func validateEnvironmentProxy(config *rest.Config) error {
+	if config.Proxy != nil {
+		return nil // The kubeconfig's proxy-url takes precedence.
+	}
+	server, _, err := rest.DefaultServerUrlFor(config)
+	if err == nil {
+		_, err = netproxy.FromEnvironment(os.Getenv).ForURL(server)
+	}
+	return err
 }
 
 // joinTruncated joins the first maxNamesInError names with commas, and appends the number of names that it omitted.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/netproxy"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -313,13 +315,27 @@ func (c *Client) Connect(bridge store.Bridge) (connection *grpc.ClientConn, rele
 	return c.connect(endpoint{bridge.Name, bridge.Address})
 }
 
+// routeOption returns the option that connects to address directly or through the proxy in HTTPS_PROXY. It replaces
+// gRPC's own proxy support, which sends plain HTTP to every proxy, regardless of the URL's scheme.
+func routeOption(address string) (grpc.DialOption, error) {
+	proxy, err := netproxy.FromEnvironment(os.Getenv).ForAddress(address)
+	if proxy == nil {
+		return grpc.WithNoProxy(), err
+	}
+	return grpc.WithContextDialer(proxy.Dial), nil
+}
+
 // connect returns the shared connection to a bridge. The caller must call release once.
 func (c *Client) connect(p endpoint) (connection *grpc.ClientConn, release func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	shared := c.conns[p]
 	if shared == nil {
-		conn, err := grpc.NewClient("passthrough:///"+p.address,
+		route, err := routeOption(p.address)
+		if err != nil {
+			return nil, nil, err
+		}
+		conn, err := grpc.NewClient("passthrough:///"+p.address, route,
 			grpc.WithTransportCredentials(credentials.NewTLS(c.opts.TLSConfig(p.bridgeName))),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(link.MaxFrameBytes)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}))
