@@ -39,7 +39,12 @@
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-plugins-spring-api</artifactId><version>${kork.version}</version><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.clouddriver</groupId><artifactId>clouddriver-core</artifactId><version>${clouddriver.version}</version><scope>provided</scope></dependency>
-    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-actuator</artifactId><scope>provided</scope></dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-actuator</artifactId><scope>test</scope></dependency>
+    <!-- The health types of Spring Boot 4, which the plugin finds by name. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId><artifactId>spring-boot-health</artifactId><version>4.2.1</version><scope>test</scope>
+      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+    </dependency>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
   </dependencies>
 

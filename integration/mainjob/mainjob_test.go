@@ -39,6 +39,8 @@ func TestMainJob_ThroughClouddriver(t *testing.T) {
 			must.NoError(t, s.ScaleDirectly(ctx, 5))
 			_, _, err = s.AwaitViews(ctx, scenario.Running(5))
 			must.NoError(t, err)
+			_, err = scenario.AwaitFinding(ctx, env, "plugin-self-check", "ok")
+			must.NoError(t, err)
 
 			if version == newest {
 				t.Run("second deploy makes a new version of the ConfigMap",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -26,13 +28,39 @@ func TestMain(m *testing.M) {
 }
 
 func TestPlugin_RunsInHost(t *testing.T) {
+	bypassFile := filepath.Join(t.TempDir(), "bypass")
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.PluginHost, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
-		Configure: configureBuiltInAccount, ConfigureAgent: addSecondAccount,
+		ConfigureAgent: addSecondAccount,
+		Configure: func(config map[string]any) {
+			configureBuiltInAccount(config)
+			config["host"] = map[string]any{"bypass-executor-file": bypassFile}
+		},
 	})
 	t.Run("carries every operation to the account's cluster", func(t *testing.T) { testOperations(t, env) })
 	t.Run("leaves other commands to Clouddriver", func(t *testing.T) { testOtherCommands(t, env) })
 	t.Run("loads added, changed and removed accounts", func(t *testing.T) { testAccountChanges(t, env) })
+	t.Run("disables agent accounts if commands bypass it", func(t *testing.T) { testBypass(t, env, bypassFile) })
+}
+
+// testBypass restarts the host as a Clouddriver that does not use its JobExecutor for Kubernetes.
+func testBypass(t *testing.T, env *testenv.Env, bypassFile string) {
+	ctx := must.Context(t, 2*time.Minute)
+	must.NoError(t, os.WriteFile(bypassFile, nil, 0o600))
+	must.NoError(t, env.Stop(ctx, "clouddriver", 0, false))
+	must.NoError(t, env.Start(ctx, "clouddriver", 0))
+	text, err := scenario.AwaitFinding(ctx, env, "plugin-self-check", "fault")
+	must.NoError(t, err)
+	awaitAccounts(t, env, map[string]string{builtInAccount: ""})
+	const want = "does not pass Kubernetes commands to the plugin"
+	var health struct{ Error string }
+	must.NoError(t, env.REST().Get(ctx, "/health", &health))
+	if !strings.Contains(health.Error, want) {
+		t.Errorf("/health has the error %q, want %q", health.Error, want)
+	}
+	if !strings.Contains(text, want) {
+		t.Errorf("the doctor reports %q, want %q", text, want)
+	}
 }
 
 // builtInAccount is an account in Clouddriver's own configuration.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 // Level is the severity of a finding.
@@ -94,6 +95,8 @@ type PluginStatus struct {
 	// IsRemote is true if plugins connect over the network instead of from the bridge's own pod. In that case, each
 	// plugin is connected to only one of the bridges.
 	IsRemote bool
+	// SelfCheck is the result of the plugin's startup checks, or nil if no plugin has reported it.
+	SelfCheck *clouddriverv1.SelfCheck
 }
 
 // AgentStatus describes whether the version of an agent is current and supported.
@@ -186,8 +189,8 @@ func CheckNames() (names []string) {
 }
 
 func allChecks() []check {
-	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), groupChecks(), spinnakerChecks(),
-		headerChecks(), endpointChecks())
+	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), groupChecks(),
+		spinnakerChecks(), headerChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

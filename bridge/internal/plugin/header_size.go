@@ -15,9 +15,9 @@ const (
 	accountNamesBytesHeader = "Fairlead-Accounts-Bytes"
 )
 
-// headerUsageTTL is how long a HeaderUsage stays valid. The plugin calls GetStatus after each message of the
+// statusReportTTL is how long a plugin's report stays valid. The plugin calls GetStatus after each message of the
 // WatchAccounts stream, so this period is long enough for three reports.
-const headerUsageTTL = 3*keepAliveInterval + 2*time.Second
+const statusReportTTL = 3*keepAliveInterval + 2*time.Second
 
 // HeaderUsage describes the size of the X-SPINNAKER-ACCOUNTS header in one Clouddriver, and the limit that applies to
 // it.
@@ -54,7 +54,7 @@ func (r *headerUsageTracker) record(header http.Header, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if report.LimitBytes > 0 && (report.LimitBytes <= r.usage.LimitBytes || !now.Before(r.expiresAt)) {
-		r.usage, r.expiresAt = report, now.Add(headerUsageTTL)
+		r.usage, r.expiresAt = report, now.Add(statusReportTTL)
 	}
 }
 

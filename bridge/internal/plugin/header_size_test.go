@@ -41,7 +41,7 @@ func TestHeaderReport_KeepsLowestLimitUntilItExpires(t *testing.T) {
 		call("8192", "3", "14")
 		call("262144", "3", "14")
 		expect(HeaderUsage{LimitBytes: 8192, AccountCount: 3, AccountNamesBytes: 14})
-		time.Sleep(headerUsageTTL)
+		time.Sleep(statusReportTTL)
 		expect(HeaderUsage{})
 		call("262144", "0", "0")
 		expect(HeaderUsage{LimitBytes: 262144})

@@ -90,6 +90,7 @@ type Server struct {
 	secret           sharedSecret
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
+	selfCheck        selfCheckTracker
 	operationSlots   chan struct{} // semaphore with one slot for each operation
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	rejectedRequests prometheus.Counter
@@ -198,10 +199,11 @@ func (s *Server) Handler() http.Handler {
 	return s.requirePluginCaller(s.callTracker.track(mux))
 }
 
-// GetStatus returns the bridge's status for Clouddriver's health endpoint. It also records the request's HeaderUsage.
+// GetStatus returns the bridge's status for Clouddriver's health endpoint. It also records the plugin's reports.
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headerUsage.record(request.Header(), time.Now())
+	s.selfCheck.record(request.Msg.GetSelfCheck(), time.Now())
 	status := s.opts.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{
 		Version:           status.Version,

@@ -34,6 +34,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		Connected:      activity.CallInProgress,
 		ListeningSince: s.StartedAt,
 		IsRemote:       s.Config.Plugin.MutualTLS,
+		SelfCheck:      s.Plugin.SelfCheck(),
 	}
 	if activity.EverCalled {
 		target.Plugin.LastCallAt = activity.IdleSince

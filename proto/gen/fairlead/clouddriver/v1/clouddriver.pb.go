@@ -1740,7 +1740,9 @@ func (x *Account) GetGroup() bool {
 }
 
 type GetStatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset for older plugins.
+	SelfCheck     *SelfCheck `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1775,6 +1777,77 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{24}
 }
 
+func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
+	if x != nil {
+		return x.SelfCheck
+	}
+	return nil
+}
+
+// SelfCheck is the result of the checks that the plugin runs when Clouddriver starts.
+type SelfCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A command of a temporary agent account reached the plugin's executor. False until the check has run.
+	CommandsVerified bool `protobuf:"varint,1,opt,name=commands_verified,json=commandsVerified,proto3" json:"commands_verified,omitempty"`
+	// Why agent accounts do not work in this Clouddriver. Empty if no such problem is known.
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The plugin's features and checks that do not work in this Clouddriver.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SelfCheck) Reset() {
+	*x = SelfCheck{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SelfCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SelfCheck) ProtoMessage() {}
+
+func (x *SelfCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
+func (*SelfCheck) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *SelfCheck) GetCommandsVerified() bool {
+	if x != nil {
+		return x.CommandsVerified
+	}
+	return false
+}
+
+func (x *SelfCheck) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *SelfCheck) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type GetStatusResponse struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Version           string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -1789,7 +1862,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1874,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1887,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -1863,7 +1936,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1948,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +1994,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2006,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2062,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2074,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2118,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2130,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2179,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2191,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2301,8 +2374,14 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"definition\x12%\n" +
 	"\x0ecaching_agents\x18\x03 \x03(\tR\rcachingAgents\x12\x14\n" +
 	"\x05types\x18\x04 \x03(\tR\x05types\x12\x14\n" +
-	"\x05group\x18\x05 \x01(\bR\x05group\"\x12\n" +
-	"\x10GetStatusRequest\"\xac\x01\n" +
+	"\x05group\x18\x05 \x01(\bR\x05group\"U\n" +
+	"\x10GetStatusRequest\x12A\n" +
+	"\n" +
+	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\"j\n" +
+	"\tSelfCheck\x12+\n" +
+	"\x11commands_verified\x18\x01 \x01(\bR\x10commandsVerified\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xac\x01\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12\x1a\n" +
@@ -2333,7 +2412,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(Health_State)(0),                   // 0: fairlead.clouddriver.v1.Health.State
 	(*ExecuteRequest)(nil),              // 1: fairlead.clouddriver.v1.ExecuteRequest
@@ -2361,58 +2440,60 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*HoldNewAccountsResponse)(nil),     // 23: fairlead.clouddriver.v1.HoldNewAccountsResponse
 	(*Account)(nil),                     // 24: fairlead.clouddriver.v1.Account
 	(*GetStatusRequest)(nil),            // 25: fairlead.clouddriver.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),           // 26: fairlead.clouddriver.v1.GetStatusResponse
-	(*RolloutRequest_Command)(nil),      // 27: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),         // 28: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil), // 29: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),      // 30: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Output)(nil),      // 31: fairlead.clouddriver.v1.RolloutResponse.Output
-	nil,                                 // 32: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),             // 33: google.protobuf.Struct
+	(*SelfCheck)(nil),                   // 26: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),           // 27: fairlead.clouddriver.v1.GetStatusResponse
+	(*RolloutRequest_Command)(nil),      // 28: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),         // 29: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil), // 30: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),      // 31: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Output)(nil),      // 32: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                 // 33: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),             // 34: google.protobuf.Struct
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	6,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	2,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	0,  // 2: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	33, // 3: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	34, // 3: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	8,  // 4: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	3,  // 5: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	27, // 6: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	28, // 7: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	29, // 8: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	30, // 9: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	28, // 6: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	29, // 7: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	30, // 8: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	31, // 9: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
 	24, // 10: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
 	15, // 11: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	33, // 12: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	34, // 12: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
 	19, // 13: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	32, // 14: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	33, // 14: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
 	21, // 15: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
 	24, // 16: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	33, // 17: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	31, // 18: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	1,  // 19: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	9,  // 20: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	4,  // 21: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	11, // 22: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	13, // 23: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	22, // 24: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	16, // 25: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	18, // 26: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	25, // 27: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	7,  // 28: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	10, // 29: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	5,  // 30: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	12, // 31: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	14, // 32: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	23, // 33: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	17, // 34: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	20, // 35: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	26, // 36: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	28, // [28:37] is the sub-list for method output_type
-	19, // [19:28] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	34, // 17: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	26, // 18: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	32, // 19: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	1,  // 20: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	9,  // 21: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	4,  // 22: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	11, // 23: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	13, // 24: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	22, // 25: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	16, // 26: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	18, // 27: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	25, // 28: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	7,  // 29: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	10, // 30: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	5,  // 31: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	12, // 32: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	14, // 33: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	23, // 34: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	17, // 35: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	20, // 36: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	27, // 37: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	29, // [29:38] is the sub-list for method output_type
+	20, // [20:29] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -2435,7 +2516,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

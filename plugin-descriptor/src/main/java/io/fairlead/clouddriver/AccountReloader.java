@@ -31,6 +31,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   private final Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier;
   private final Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier;
   private final Consumer<Credentials> namespaceLoader;
+  private final Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck;
   private final Thread thread = new Thread(this, "fairlead-reloader");
   private volatile boolean stopped;
 
@@ -41,11 +42,13 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
   /** The instance of each agent account whose namespaces were loaded. */
   private final Map<String, Credentials> namespacesLoaded = new HashMap<>();
 
-  /** Both suppliers return null if the Kubernetes provider is disabled. */
+  /** Both suppliers return null if the Kubernetes provider is disabled. startupCheck runs before the first reload. */
   AccountReloader(AccountWatcher accounts, AccountSource source,
       Supplier<AbstractCredentialsLoader<Credentials>> loaderSupplier,
       Supplier<CredentialsParser<CredentialsDefinition, Credentials>> parserSupplier,
-      Consumer<Credentials> namespaceLoader) {
+      Consumer<Credentials> namespaceLoader,
+      Consumer<CredentialsParser<CredentialsDefinition, Credentials>> startupCheck) {
+    this.startupCheck = startupCheck;
     this.namespaceLoader = namespaceLoader;
     this.accounts = accounts;
     this.source = source;
@@ -68,6 +71,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       log.error("Fairlead: agent accounts cannot be used because Clouddriver's Kubernetes provider is disabled (kubernetes.enabled)");
       return;
     }
+    startupCheck.accept(parser);
     long seenVersion = -1;
     while (!stopped) {
       long version = accounts.awaitNewerVersion(seenVersion, RETRY_INTERVAL);
@@ -109,7 +113,7 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       names.add(name);
       boolean present = loader.getCredentialsRepository().has(name);
       boolean unchanged = account.equals(synced.get(name)) && (present || rejected.contains(name));
-      // Since 2026.3, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps the old credentials.
+      // In the main branch after 2026.2, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps the old credentials.
       boolean stale = !unchanged && before.get(name) != null
           && before.get(name) == loader.getCredentialsRepository().getOne(name);
       if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {

@@ -41,6 +41,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   // The fields below are guarded by this.
   private final Map<String, CachedDefinition> cache = new HashMap<>();
   private final Set<String> loggedWarnings = new HashSet<>();
+  private boolean withheld;
 
   AccountSource(AccountWatcher accounts, Class<?> managedAccount, Supplier<List<?>> configuredSource) {
     this.accounts = accounts;
@@ -51,7 +52,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   @Override
   public synchronized List<CredentialsDefinition> getCredentialsDefinitions() {
     accounts.awaitInitialList();
-    Collection<JsonNode> agentAccounts = accounts.snapshot().accounts.values();
+    Collection<JsonNode> agentAccounts = withheld ? List.of() : accounts.snapshot().accounts.values();
     List<CredentialsDefinition> configuredAccounts = new ArrayList<>();
     configuredSource.get().forEach(a -> configuredAccounts.add((CredentialsDefinition) a));
     Map<String, String> configuredNames = new HashMap<>(); // Keyed case-insensitively, as in the database.
@@ -84,13 +85,26 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     return all;
   }
 
+  /**
+   * Omits all agent accounts from now on. They have no kubeconfig, so a Clouddriver that bypasses the plugin could
+   * deploy their manifests to its own cluster.
+   */
+  synchronized void withholdAgentAccounts() {
+    withheld = true;
+  }
+
+  /** Converts a definition to Clouddriver's account type. */
+  CredentialsDefinition parse(Object definition) {
+    return (CredentialsDefinition) LENIENT_MAPPER.convertValue(definition, managedAccount);
+  }
+
   /** Returns the cached instance if the definition is unchanged, or the last valid one if it cannot be parsed. */
   private CredentialsDefinition toDefinition(String name, JsonNode definition) {
     CachedDefinition cached = cache.computeIfAbsent(name, n -> new CachedDefinition());
     if (!definition.equals(cached.source)) {
       cached.source = definition;
       try {
-        cached.account = (CredentialsDefinition) LENIENT_MAPPER.convertValue(definition, managedAccount);
+        cached.account = parse(definition);
       } catch (IllegalArgumentException e) {
         log.error("Fairlead: Clouddriver cannot read the definition of account \"{}\" ({}): {}", name,
             cached.account == null ? "skipping the account" : "keeping the last valid definition", e.getMessage());

@@ -36,6 +36,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final BridgeClient bridge;
   private final Settings settings;
   private final Supplier<Map<String, String>> statusHeaders;
+  private final Supplier<Map<String, ?>> statusRequest;
   private final Path stateFile;
   private final Thread thread = new Thread(this, "fairlead-accounts");
   private volatile boolean stopped;
@@ -57,11 +58,13 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
   AccountWatcher(BridgeClient bridge, Settings settings) {
-    this(bridge, settings, Map::of);
+    this(bridge, settings, Map::of, Map::of);
   }
 
-  /** statusHeaders returns the headers to send with each status request. */
-  AccountWatcher(BridgeClient bridge, Settings settings, Supplier<Map<String, String>> statusHeaders) {
+  /** statusHeaders and statusRequest return the headers and the message of each status request. */
+  AccountWatcher(BridgeClient bridge, Settings settings, Supplier<Map<String, String>> statusHeaders,
+      Supplier<Map<String, ?>> statusRequest) {
+    this.statusRequest = statusRequest;
     this.statusHeaders = statusHeaders;
     this.bridge = bridge;
     this.settings = settings;
@@ -247,7 +250,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
             applyAccountList(list);
           }
           backoffMs = 250;
-          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), Map.of(), Duration.ofSeconds(5));
+          JsonNode current = bridge.call("GetStatus", statusHeaders.get(), statusRequest.get(), Duration.ofSeconds(5));
           synchronized (lock) {
             status = current;
           }

@@ -131,6 +131,10 @@ final class AgentJobExecutor implements JobExecutor {
   }
 
   private <T> JobResult<T> run(JobRequest request, ReaderConsumer<T> consumer) {
+    if (SelfCheck.intercept(request.getTokenizedCommand())) {
+      return JobResult.<T>builder().result(JobResult.Result.SUCCESS).output(emptyOutput(consumer))
+          .error("No resources found").killed(false).build();
+    }
     String account = request.getTokenizedCommand().get(0).substring(SCHEME.length());
     List<String> arguments = request.getTokenizedCommand().subList(1, request.getTokenizedCommand().size());
     OperationRun planned = OperationRun.currentFor(account);

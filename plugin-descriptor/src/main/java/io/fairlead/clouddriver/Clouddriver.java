@@ -30,7 +30,7 @@ import org.springframework.util.ReflectionUtils;
 /**
  * Adapts and lists every Clouddriver type that the plugin uses. Compiled against clouddriver 5.90.0. Tested with
  * Spinnaker 1.26, 1.27, 1.38 (clouddriver 5.95.0, Spring Boot 2.7) and 2026.2.3 (Spring Boot 3.5), and checked against
- * the sources of 1.26 and later.
+ * the sources of 1.26 to 2026.2. {@link RequiredClasses} checks at startup for the types that it uses directly.
  *
  * <pre>
  * by type  kork         PrivilegedSpringPlugin, CredentialsDefinitionSource, CredentialsDefinition, CredentialsParser,
@@ -39,8 +39,7 @@ import org.springframework.util.ReflectionUtils;
  *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult
- *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, HealthIndicator
- *                       (Spring Boot 2 and 3)
+ *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment
  *          others       Jackson's ObjectMapper, slf4j with its MDC
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
  *                       ManagedAccount (created by Jackson), KubernetesNamedAccountCredentials (created with
@@ -58,7 +57,8 @@ import org.springframework.util.ReflectionUtils;
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath)
- *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector
+ *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector;
+ *                       HealthIndicator and Health
  * </pre>
  */
 final class Clouddriver {
@@ -82,7 +82,6 @@ final class Clouddriver {
   /** Matches the line with which most Kubernetes operations begin their task log. Older releases omit the account. */
   private static final Pattern OPERATION_START =
       Pattern.compile("(?:Beginning|Starting) [a-z ]{1,40} in account (\\S+) ?\\.\\.\\.");
-  static final String HEALTH_INDICATOR = "org.springframework.boot.actuate.health.HealthIndicator";
   /** The name of the built-in Kubernetes provider. The bridge writes rows in the name of its caching agents. */
   static final String PROVIDER_NAME = "kubernetes";
 
@@ -269,7 +268,18 @@ final class Clouddriver {
   }
 
   private static Object callGetter(Object target, String getter) {
-    return ReflectionUtils.invokeMethod(ClassUtils.getMethod(target.getClass(), getter, new Class<?>[0]), target);
+    Method method = ClassUtils.getMethodIfAvailable(target.getClass(), getter, new Class<?>[0]);
+    if (method == null) {
+      throw new MissingMethodException(target.getClass().getName() + "." + getter);
+    }
+    return ReflectionUtils.invokeMethod(method, target);
+  }
+
+  /** Reports that this Clouddriver lacks a method that the plugin calls by name. */
+  static final class MissingMethodException extends IllegalStateException {
+    MissingMethodException(String method) {
+      super("this Clouddriver has no method " + method);
+    }
   }
 
   /** Reports whether Clouddriver has loaded Kubernetes credentials with this name. */

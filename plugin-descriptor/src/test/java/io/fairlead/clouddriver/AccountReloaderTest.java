@@ -85,7 +85,7 @@ class AccountReloaderTest {
     parser = d -> rejected.contains(d.getName()) ? null : credentials(d.getName());
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(source, parser, repository);
-    reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces);
+    reloader = new AccountReloader(accounts, source, () -> loader, () -> parser, this::loadNamespaces, p -> {});
   }
 
   @AfterEach
@@ -108,7 +108,7 @@ class AccountReloaderTest {
         () -> List.of(new AccountSourceTest.FakeAccount("built-in", "kubectl")));
     BasicCredentialsLoader<CredentialsDefinition, Credentials> loader =
         new BasicCredentialsLoader<>(mixed, parser, repository);
-    reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces);
+    reloader = new AccountReloader(accounts, mixed, () -> loader, () -> parser, this::loadNamespaces, p -> {});
     bridge.accountLists.add(FakeBridge.list(true, "a", "broken"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> namespaceLoads.size() == 2);
@@ -144,7 +144,7 @@ class AccountReloaderTest {
         }
       }
     };
-    reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces);
+    reloader = new AccountReloader(accounts, source, () -> quiet, () -> parser, this::loadNamespaces, p -> {});
     bridge.accountLists.add(FakeBridge.list(true, "a"));
     reloader.afterSingletonsInstantiated();
     eventually(() -> loadedNames().equals("a"));

@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -25,7 +26,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.springframework.boot.actuate.health.Status;
 
 class AccountSourceTest {
   /** A fake of Clouddriver's ManagedAccount, with the fields that these tests check. */
@@ -174,13 +174,13 @@ class AccountSourceTest {
     bridge.stop();
     eventually(() -> accounts.problem() != null);
     assertEquals("a", names(source));
-    assertEquals(Status.UNKNOWN, new BridgeHealthIndicator(accounts).health().getStatus());
+    assertFalse(HealthReport.of(accounts, new SelfCheck()).up);
     bridge.start();
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     eventually(() -> names(source).equals("a b"));
     eventually(() -> accounts.status() != null);
-    assertEquals(Status.UP, new BridgeHealthIndicator(accounts).health().getStatus());
-    assertEquals(3, new BridgeHealthIndicator(accounts).health().getDetails().get("agents"));
+    assertTrue(HealthReport.of(accounts, new SelfCheck()).up);
+    assertEquals(3, HealthReport.of(accounts, new SelfCheck()).details.get("agents"));
   }
 
   @Test

@@ -1,51 +1,114 @@
 package io.fairlead.clouddriver;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.netflix.spinnaker.kork.plugins.api.spring.PrivilegedSpringPlugin;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.net.URL;
 import java.net.URLClassLoader;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+import java.util.spi.ToolProvider;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.pf4j.DefaultPluginDescriptor;
 import org.pf4j.DefaultPluginManager;
 import org.pf4j.PluginWrapper;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
+import org.springframework.boot.actuate.health.HealthIndicator;
+import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.StandardEnvironment;
 
 class FairleadPluginTest {
-  /**
-   * Returns the beans that the plugin registers in a Clouddriver without a SQL cache and without the hidden package.
-   */
-  static List<String> registeredBeans(String hiddenPackage) throws Exception {
+  static final URL PLUGIN_CLASSES = FairleadPlugin.class.getProtectionDomain().getCodeSource().getLocation();
+  static final Map<String, Object> SQL_CACHE = Map.of("sql.enabled", "true", "sql.cache.enabled", "true");
+  /** Matches the classes without which no plugin can be loaded. */
+  static final Pattern FRAMEWORK = Pattern.compile(
+      "org\\.(pf4j|slf4j)\\..*|.*\\.PrivilegedSpringPlugin|org\\.springframework\\.beans\\.factory\\..*");
+  /** Matches the classes that only the hook for Jobs uses. */
+  static final Pattern OPTIONAL = Pattern.compile("com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*");
+
+  /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
+  static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {
     ClassLoader application = new ClassLoader(FairleadPluginTest.class.getClassLoader()) {
       @Override
       protected Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
-        if (name.startsWith(hiddenPackage) || name.startsWith("io.fairlead.")) {
+        if (isHidden.test(name) || name.startsWith("io.fairlead.")) {
           throw new ClassNotFoundException(name);
         }
         return super.loadClass(name, resolve);
       }
     };
-    URL[] classes = {FairleadPlugin.class.getProtectionDomain().getCodeSource().getLocation()};
-    try (URLClassLoader loader = new URLClassLoader(classes, application)) {
-      PrivilegedSpringPlugin plugin = (PrivilegedSpringPlugin) loader.loadClass(FairleadPlugin.class.getName())
-          .getConstructor(PluginWrapper.class)
-              .newInstance(new PluginWrapper(new DefaultPluginManager(), new DefaultPluginDescriptor(), null, loader));
-      DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
-      beans.registerSingleton("environment", new StandardEnvironment());
-      plugin.registerBeanDefinitions(beans);
-      return List.of(beans.getBeanDefinitionNames());
+    // The loader stays open, because the beans load more classes when they are used.
+    ClassLoader loader = new URLClassLoader(new URL[] {PLUGIN_CLASSES}, application);
+    PrivilegedSpringPlugin plugin = (PrivilegedSpringPlugin) loader.loadClass(FairleadPlugin.class.getName())
+        .getConstructor(PluginWrapper.class)
+        .newInstance(new PluginWrapper(new DefaultPluginManager(), new DefaultPluginDescriptor(), null, loader));
+    StandardEnvironment environment = new StandardEnvironment();
+    environment.getPropertySources().addFirst(new MapPropertySource("test", settings));
+    DefaultListableBeanFactory beans = new DefaultListableBeanFactory();
+    beans.registerSingleton("environment", environment);
+    plugin.registerBeanDefinitions(beans);
+    return beans;
+  }
+
+  @Test
+  void reportsHealthInSpringBoot2And3() throws Exception {
+    HealthIndicator indicator = start(name -> false, Map.of()).getBean(HealthIndicator.class);
+    assertEquals("UNKNOWN", indicator.health().getStatus().getCode());
+    assertTrue(indicator.getHealth(true).getDetails().get("refused").toString().contains("sql.enabled"));
+    assertEquals(Map.of(), indicator.getHealth(false).getDetails());
+    assertEquals(indicator, indicator);
+  }
+
+  @Test
+  void reportsHealthInSpringBoot4() throws Exception {
+    org.springframework.boot.health.contributor.HealthIndicator indicator =
+        start(name -> name.startsWith("org.springframework.boot.actuate."), Map.of())
+            .getBean(org.springframework.boot.health.contributor.HealthIndicator.class);
+    assertEquals("UNKNOWN", indicator.health().getStatus().getCode());
+    assertTrue(indicator.health(true).getDetails().get("refused").toString().contains("sql.enabled"));
+    assertEquals(Map.of(), indicator.health(false).getDetails());
+  }
+
+  @Test
+  void startsWithoutHealthTypes() throws Exception {
+    List<String> beans =
+        List.of(start(name -> name.startsWith("org.springframework.boot."), SQL_CACHE).getBeanDefinitionNames());
+    assertTrue(beans.contains("fairleadAccounts") && !beans.contains("fairleadHealthIndicator"), beans.toString());
+  }
+
+  @Test
+  void startsWithoutOptionalClasses() throws Exception {
+    assertTrue(start(OPTIONAL.asMatchPredicate(), SQL_CACHE).containsBean("fairleadAccounts"));
+  }
+
+  @Test
+  void staysDisabledIfAnyRequiredClassHasMoved() throws Exception {
+    for (String moved : RequiredClasses.NAMES) {
+      DefaultListableBeanFactory beans = start(moved::equals, SQL_CACHE);
+      assertEquals(List.of("fairleadHealthIndicator"), List.of(beans.getBeanDefinitionNames()), moved);
+      String reason = beans.getBean(HealthIndicator.class).health().getDetails().get("refused").toString();
+      assertTrue(reason.contains("this Clouddriver has no " + moved + "; upgrade Fairlead"), reason);
     }
   }
 
   @Test
-  void registersHealthIndicator() throws Exception {
-    assertEquals(List.of("fairleadHealthIndicator"), registeredBeans("none."));
-  }
-
-  @Test
-  void omitsHealthIndicatorIfSpringBootHasMovedItsTypes() throws Exception {
-    assertEquals(List.of(), registeredBeans("org.springframework.boot.actuate.health."));
+  void listsEveryClassThatTheCompiledPluginNeeds() throws Exception {
+    StringWriter output = new StringWriter();
+    PrintWriter writer = new PrintWriter(output);
+    assertEquals(0, ToolProvider.findFirst("jdeps").orElseThrow()
+        .run(writer, writer, "-verbose:class", Path.of(PLUGIN_CLASSES.toURI()).toString()));
+    Set<String> used = Pattern.compile("-> ((?:com|org)\\.\\S+)").matcher(output.toString()).results()
+        .map(match -> match.group(1)).filter(FRAMEWORK.asMatchPredicate().or(OPTIONAL.asMatchPredicate()).negate())
+        .collect(Collectors.toCollection(TreeSet::new));
+    assertEquals(used, new TreeSet<>(RequiredClasses.NAMES));
   }
 }

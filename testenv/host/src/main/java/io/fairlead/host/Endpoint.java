@@ -80,7 +80,7 @@ final class Endpoint implements SmartInitializingSingleton, DisposableBean {
 
   private Map<String, Object> details() {
     Map<String, Object> all = new LinkedHashMap<>();
-    health.forEach(indicator -> all.put(indicator.getClass().getSimpleName(), indicator.health().getDetails()));
+    health.forEach(indicator -> all.putAll(indicator.health().getDetails()));
     return all;
   }
 

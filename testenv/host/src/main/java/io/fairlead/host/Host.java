@@ -14,6 +14,7 @@ import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 import com.netflix.spinnaker.credentials.definition.BasicCredentialsLoader;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
 import com.netflix.spinnaker.credentials.definition.CredentialsParser;
+import java.io.File;
 import java.io.IOException;
 import java.util.Map;
 import org.springframework.beans.factory.ObjectProvider;
@@ -53,8 +54,12 @@ public class Host {
   }
 
   @Bean
-  CredentialsParser<ManagedAccount, KubernetesNamedAccountCredentials> kubernetesCredentialsParser() {
-    return KubernetesNamedAccountCredentials::new;
+  CredentialsParser<ManagedAccount, KubernetesNamedAccountCredentials> kubernetesCredentialsParser(JobExecutor jobs,
+      Environment environment) {
+    // If this file exists at startup, the host acts like a Clouddriver that no longer runs kubectl.
+    String marker = environment.getProperty("host.bypass-executor-file");
+    boolean bypassExecutor = marker != null && new File(marker).exists();
+    return account -> new KubernetesNamedAccountCredentials(account, bypassExecutor ? null : jobs);
   }
 
   /** A source that a plugin brings takes the place of the configuration. */

@@ -1,0 +1,30 @@
+package doctor
+
+import "context"
+
+// selfChecks returns the check that shows the result of the plugin's own startup checks.
+func selfChecks() []check {
+	return []check{{
+		name:           "plugin-self-check",
+		successMessage: "Clouddriver passes the commands of agent accounts to the plugin",
+		skipReason: func(env *checkInput) string {
+			if env.Plugin == nil {
+				return "requires a running bridge"
+			}
+			if c := env.Plugin.SelfCheck; !c.GetCommandsVerified() && c.GetError() == "" && len(c.GetWarnings()) == 0 {
+				return "no plugin has reported a result; Clouddriver may be starting, or the plugin is older than 0.3.0"
+			}
+			return ""
+		},
+		run: func(_ context.Context, env *checkInput) (findings []Finding) {
+			const fix = "upgrade Fairlead, or use a Spinnaker release that docs/tested.md lists"
+			if text := env.Plugin.SelfCheck.GetError(); text != "" {
+				findings = errorFinding(text, fix)
+			}
+			for _, text := range env.Plugin.SelfCheck.GetWarnings() {
+				findings = append(findings, warningFinding(text, fix)...)
+			}
+			return findings
+		},
+	}}
+}

@@ -1,0 +1,143 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
+import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.support.DefaultListableBeanFactory;
+import org.springframework.beans.factory.support.RootBeanDefinition;
+import org.springframework.core.ResolvableType;
+import org.springframework.core.env.Environment;
+
+/** Registers the plugin's beans, and wraps or modifies Clouddriver's beans while they are created. */
+final class Hooks implements BeanPostProcessor {
+  private static final Logger log = LoggerFactory.getLogger(Hooks.class);
+
+  /** Where Kubernetes mounts a pod's service account. */
+  private static final Path SERVICE_ACCOUNT_DIR = Path.of("/var/run/secrets/kubernetes.io/serviceaccount");
+
+  private final DefaultListableBeanFactory beans;
+  private final Clouddriver clouddriver;
+  private final Settings settings;
+  private final BridgeClient bridge;
+  private final HoldLimiter limiter;
+  private final SelfCheck selfCheck = new SelfCheck();
+  private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
+  private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
+  private volatile AgentJobExecutor executor;
+
+  Hooks(DefaultListableBeanFactory beans, Clouddriver clouddriver) {
+    this.beans = beans;
+    this.clouddriver = clouddriver;
+    Environment environment = beans.getBean(Environment.class);
+    this.settings = Settings.read(environment);
+    this.bridge = new BridgeClient(settings);
+    this.limiter = new HoldLimiter(HoldSettings.read(environment), System::nanoTime);
+  }
+
+  void install(String version) {
+    log.info("Fairlead {}: bridge {}, credentials {}, state directory {}", version, settings.bridge,
+        settings.certificateFile == null ? settings.secretFile : settings.certificateFile, settings.stateDir);
+    HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
+    registerBean("fairleadHeaderReport", HeaderReport.class, () -> headerReport);
+    registerBean("fairleadAccounts", AccountWatcher.class,
+        () -> new AccountWatcher(bridge, settings, headerReport::headers, selfCheck::toMessage));
+    registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
+        () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
+    registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
+    registerBean("fairleadStorage", AccountStorageProxy.class,
+        () -> new AccountStorageProxy(bridge, accounts(), clouddriver.managedAccount, clouddriver::serves,
+            clouddriver::otherAccounts,
+            new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
+    registerBean("fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
+    HealthIndicators.register(beans, () -> HealthReport.of(accounts(), selfCheck));
+
+    missingControllers.addAll(
+        List.of(Clouddriver.OPERATIONS_CONTROLLER, Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
+    registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> () -> missingControllers.forEach(
+        controller -> selfCheck.addWarning("this Clouddriver has no " + controller
+            + ", so the holds, health results and validation of its endpoints are disabled")));
+    // Add the post-processor directly, not as a bean, so that it sees every bean.
+    beans.addBeanPostProcessor(this);
+  }
+
+  private AccountWatcher accounts() {
+    return beans.getBean(AccountWatcher.class);
+  }
+
+  private AccountReloader createReloader() {
+    AccountSource source = (AccountSource) beans.getBean("fairleadAccountSource");
+    return new AccountReloader(accounts(), source, clouddriver::loader, clouddriver::parser,
+        Clouddriver::loadNamespaces, parser -> {
+          if (!selfCheck.checkCommands(() -> parser.parse(source.parse(SelfCheck.ACCOUNT_DEFINITION)),
+              Clouddriver::loadNamespaces)) {
+            source.withholdAgentAccounts();
+          }
+        });
+  }
+
+  @Override
+  public Object postProcessBeforeInitialization(Object bean, String name) {
+    String type = bean.getClass().getName();
+    missingControllers.remove(type);
+    return guard(bean, () -> {
+      if (type.equals(Clouddriver.OPERATIONS_CONTROLLER)) {
+        new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account), () -> executor,
+            new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL)).install(bean);
+      } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
+        new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);
+      } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
+        new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
+      }
+      return bean;
+    });
+  }
+
+  @Override
+  public Object postProcessAfterInitialization(Object bean, String name) {
+    return guard(bean, () -> {
+      if (bean instanceof JobExecutor) {
+        log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name,
+            bean.getClass().getSimpleName());
+        executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT);
+        return executor;
+      }
+      if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
+        return beans.getBean(CleanupGuard.class).wrap(bean);
+      }
+      if (Clouddriver.isLoader(bean)) {
+        return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, accounts());
+      }
+      return Clouddriver.isRepository(bean) ? beans.getBean(AccountStorageProxy.class).wrap(bean) : bean;
+    });
+  }
+
+  /** Runs a hook. If the hook needs a class or method that this Clouddriver lacks, the bean stays as it is. */
+  private Object guard(Object bean, Supplier<Object> hook) {
+    try {
+      return hook.get();
+    } catch (LinkageError e) {
+      selfCheck.addWarning("the plugin cannot extend " + bean.getClass().getName() + " (" + e + ")");
+      return bean;
+    }
+  }
+
+  private <T> void registerBean(String name, Class<T> type, Supplier<T> factory) {
+    registerBean(name, ResolvableType.forClass(type), factory);
+  }
+
+  private void registerBean(String name, ResolvableType type, Supplier<?> factory) {
+    RootBeanDefinition definition = new RootBeanDefinition();
+    definition.setTargetType(type);
+    definition.setInstanceSupplier(factory);
+    beans.registerBeanDefinition(name, definition);
+  }
+}

@@ -1,0 +1,100 @@
+package io.fairlead.clouddriver;
+
+import com.netflix.spinnaker.credentials.Credentials;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Checks at startup that the plugin's hooks work in this Clouddriver, and keeps the results for /health and for
+ * "fairlead doctor".
+ *
+ * <p>To check the path of commands, it lists the namespaces of a temporary account that Clouddriver never stores.
+ * {@link AgentJobExecutor} answers that command itself, so the result does not depend on the bridge.
+ */
+final class SelfCheck {
+  static final String UNSUPPORTED_RELEASE_FIX =
+      "upgrade Fairlead, or use a Spinnaker release that docs/tested.md lists";
+  /** No account can have this executable, because account names cannot contain a colon. */
+  private static final String EXECUTABLE = AgentJobExecutor.SCHEME + "fairlead:self-check";
+  /** The temporary account has the fields that the bridge sets for every account. */
+  static final Map<String, Object> ACCOUNT_DEFINITION = Map.of("name", "fairlead-self-check",
+      "kubectlExecutable", EXECUTABLE, "serviceAccount", true, "cacheThreads", 0, "checkPermissionsOnStartup", false,
+      "metrics", false);
+  private static final Logger log = LoggerFactory.getLogger(SelfCheck.class);
+
+  /** The number of the check's commands that have reached an executor, on any thread. */
+  private static final AtomicLong INTERCEPTED = new AtomicLong();
+
+  private final List<String> warnings = new CopyOnWriteArrayList<>();
+  private volatile String error;
+  private volatile boolean commandsVerified;
+
+  /** Reports whether a command belongs to the check, and records that it has reached the executor. */
+  static boolean intercept(List<String> command) {
+    if (!EXECUTABLE.equals(command.get(0))) {
+      return false;
+    }
+    INTERCEPTED.incrementAndGet();
+    return true;
+  }
+
+  /** Runs the check. It returns false only if Clouddriver ran the command without the plugin's executor. */
+  boolean checkCommands(Supplier<Credentials> createAccount, Consumer<Credentials> listNamespaces) {
+    long before = INTERCEPTED.get();
+    Credentials account;
+    try {
+      account = Objects.requireNonNull(createAccount.get(), "Clouddriver rejected the temporary account");
+    } catch (RuntimeException | LinkageError e) {
+      return reportUnknown(e);
+    }
+    Throwable failure = null;
+    try {
+      listNamespaces.accept(account);
+    } catch (Clouddriver.MissingMethodException e) {
+      return reportUnknown(e);
+    } catch (RuntimeException | LinkageError e) {
+      failure = e;
+    }
+    if (INTERCEPTED.get() > before) {
+      commandsVerified = true;
+      log.info("Fairlead: verified that the commands of agent accounts reach the plugin");
+      return true;
+    }
+    error = "this Clouddriver does not pass Kubernetes commands to the plugin, so all agent accounts are disabled";
+    log.error("Fairlead: {}; {}", error, UNSUPPORTED_RELEASE_FIX, failure);
+    return false;
+  }
+
+  private boolean reportUnknown(Throwable cause) {
+    addWarning("the plugin cannot verify that it receives Kubernetes commands (" + cause + ")");
+    return true;
+  }
+
+  /** Records that a feature of the plugin does not work in this Clouddriver. */
+  void addWarning(String warning) {
+    log.warn("Fairlead: {}", warning);
+    warnings.add(warning);
+  }
+
+  /** Returns why agent accounts do not work, or null. */
+  String error() {
+    return error;
+  }
+
+  List<String> warnings() {
+    return List.copyOf(warnings);
+  }
+
+  /** Returns the protocol's {@code GetStatusRequest}. */
+  Map<String, ?> toMessage() {
+    return Map.of("selfCheck",
+        Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings()));
+  }
+}
