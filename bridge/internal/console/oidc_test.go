@@ -22,7 +22,8 @@ func TestLogin_KeepsOIDCNameAndExplainsRejections(t *testing.T) {
 
 	client := f.logIn(issueToken("u1", map[string]any{"groups": "sre", "email": "ada@example.com",
 		"email_verified": true}))
-	if _, page := client.get("/console/"); !strings.Contains(html.UnescapeString(page), "subject u1 (ada@example.com)") {
+	_, page := client.get("/console/")
+	if !strings.Contains(html.UnescapeString(page), "subject u1 (ada@example.com)") {
 		t.Errorf("the session has no name:\n%s", page)
 	}
 	code, page := f.newClient().post("/console/login",
