@@ -26,7 +26,6 @@ const (
 	errRowTooBig                = 1118 // ER_TOO_BIG_ROWSIZE
 	errCheckConstraintMySQL     = 3819 // ER_CHECK_CONSTRAINT_VIOLATED
 	errCheckConstraintMariaDB   = 4025 // ER_CONSTRAINT_FAILED
-	errBadField                 = 1054 // ER_BAD_FIELD_ERROR
 	errDuplicateColumn          = 1060 // ER_DUP_FIELDNAME
 	errDuplicateKeyName         = 1061 // ER_DUP_KEYNAME
 	errSyntax                   = 1064 // ER_PARSE_ERROR
@@ -105,7 +104,7 @@ func IsInvalidData(err error) bool {
 // may be about to fix those.
 func isSchemaMismatch(err error) bool {
 	switch errorNumber(err) {
-	case errBadField, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDropColumnOrKey, errUnknownCharset,
+	case errNoSuchColumn, errSyntax, errInvalidDefault, errKeyTooLong, errCannotDropColumnOrKey, errUnknownCharset,
 		errRowTooBig, errUnknownCollation:
 		return true
 	}
