@@ -39,7 +39,7 @@ func TestParse_AppliesDefaultsAndFileValues(t *testing.T) {
 	if c.Name != host || c.Agents.Address != ":9091" || c.Plugin.Address != "127.0.0.1:9092" ||
 		c.Admin.Address != "127.0.0.1:8082" || c.Metrics.Address != ":8008" ||
 		c.Operations.AbsentWait != 15*time.Second || c.Log.Level != "info" || c.Agents.Plaintext ||
-		c.Cache.MaximumBodyBytes != 1<<20 {
+		c.Cache.MaximumBodyBytes != 3<<20 {
 		t.Errorf("%+v", c)
 	}
 	c, err = parseWithEnv(minimalConfig+`

@@ -206,7 +206,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Metrics.Agents }},
 	{"cache.tableNamespace", "", "Must match Clouddriver's `sql.table-namespace`.",
 		func(c *Config) any { return &c.Cache.TableNamespace }},
-	{"cache.maximumBodyBytes", "1048576", "Maximum size of a cached resource. Larger resources are skipped and reported.",
+	{"cache.maximumBodyBytes", "3145728", "Maximum size of a cached resource. Larger resources are skipped and reported.",
 		func(c *Config) any { return &c.Cache.MaximumBodyBytes }},
 	{"cache.queueBytes", "67108864", "Maximum size of the queue of cache updates. When the queue is full, agents pause sending.",
 		func(c *Config) any { return &c.Cache.QueueBytes }},

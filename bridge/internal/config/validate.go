@@ -118,7 +118,11 @@ func (c *Config) validate() (problems []error) {
 	if n := c.Cache.MaximumBodyBytes; n < 64<<10 || n > 16<<20 {
 		addProblem("cache.maximumBodyBytes: invalid value %d: must be between 65536 (64 KiB) and 16777216 (16 MiB)", n)
 	}
-	if n := c.Cache.QueueBytes; n < 4*c.Cache.MaximumBodyBytes {
+	// A queue of 4 MiB is valid with the default body size, because earlier releases accepted it. The queue admits an
+	// oversized write when it is empty.
+	const defaultBodyBytes, minDefaultQueueBytes = 3 << 20, 4 << 20
+	if n := c.Cache.QueueBytes; n < 4*c.Cache.MaximumBodyBytes &&
+		(c.Cache.MaximumBodyBytes != defaultBodyBytes || n < minDefaultQueueBytes) {
 		addProblem("cache.queueBytes: invalid value %d: must be at least four times cache.maximumBodyBytes (%d)", n, c.Cache.MaximumBodyBytes)
 	}
 	for path, n := range map[string]int{
