@@ -214,6 +214,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 		ListClouddriverAccounts: b.accountScanner.ListAccounts,
 		IsPluginActive:          b.pluginCallTracker.IsPluginConnected,
 		RestoreKubeconfig:       b.accountScanner.RestoreIfReferenced,
+		ClustersTable:           cats.TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
 		ApplicationsTable:       cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:                     b.log,
 	})

@@ -32,6 +32,27 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 
 The following limits are not configurable.
 `
+	// comparisonSection uses ~ in place of the backtick, which a raw string cannot contain.
+	comparisonSection = `
+## Account names
+
+Names of accounts and groups can contain spaces, non-ASCII letters and punctuation such as ~@ + = :~, except:
+
+| Not allowed | Reason |
+|---|---|
+| ~/~ (as in an EKS ARN), ~\~, ~%~, ~;~, and the names ~.~ and ~..~ | Clouddriver rejects them in URL paths, so deploy stages fail |
+| ~,~ | Spinnaker separates a user's accounts with commas |
+| ~*~, ~?~, ~[~ | Clouddriver's cache queries treat them as wildcards |
+| ~${~, a leading ~encrypted:~ or ~encryptedFile:~ | Spinnaker evaluates them |
+| Invisible characters, a leading or trailing space, a first ~:~ after 94 characters, names that differ only in case or accents | Such names cannot be told apart |
+
+## Differences from Clouddriver
+
+The built-in provider has no limit on the length of an account name, the size of an account, a resource or an operation,
+or the number of accounts, kinds, applications and relationships. Fairlead limits them because all accounts share a
+bridge. The agent also rejects malformed namespace and kind names and empty role lists, which would have no effect or
+leave an account open. Dynamic accounts have [further restrictions](dynamic-accounts.md).
+`
 )
 
 // configurableLimits are the limits that bridge settings control.
@@ -113,6 +134,7 @@ func renderLimitsPage(t *testing.T) string {
 				formatLimit(name, value), capitalize(strings.TrimSuffix(consequence, ".")))
 		}
 	}
+	page.WriteString(strings.ReplaceAll(comparisonSection, "~", "`"))
 	return page.String()
 }
 

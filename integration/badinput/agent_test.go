@@ -48,11 +48,11 @@ func TestAgent_RejectsInvalidAccountsAndServesOthers(t *testing.T) {
 	t.Run("missing kubeconfig, duplicate and bad names", func(t *testing.T) {
 		extra := addAccounts(t, text, `
     - {name: gone, kubeconfigFile: /nowhere/kubeconfig}
-    - {name: "bad name", kubeconfigFile: `+kubeconfig+`}
+    - {name: "bad/name", kubeconfigFile: `+kubeconfig+`}
     - {name: twice, kubeconfigFile: `+kubeconfig+`}
     - {name: twice, kubeconfigFile: `+kubeconfig+`}
 `)
-		runUntilOutput(t, []string{`gone`, `/nowhere/kubeconfig`, `bad name`, `twice`, "connected to a bridge", "attached"},
+		runUntilOutput(t, []string{`gone`, `/nowhere/kubeconfig`, `bad/name`, `twice`, "connected to a bridge", "attached"},
 			agent, "--config", writeConfig(t, extra))
 	})
 	t.Run("wrong token", func(t *testing.T) {

@@ -51,7 +51,7 @@ func testOutputEscaping(p *fixture) {
 			map[string]any{"name": "text-refusing", "kubeconfigFile": hostileKubeconfig, "kinds": []any{"deployment"}},
 			map[string]any{"name": "text" + hostileText, "kubeconfigFile": hostileKubeconfig})
 	}), "text-a")
-	a.awaitOutput("msg=attached account=text-a", "only letters, digits, dots, underscores and dashes")
+	a.awaitOutput("msg=attached account=text-a", "must not contain a line break")
 	p.eventually(func() error {
 		if out := p.runCLI(b, "account", "list"); !strings.Contains(out, "alert(1)") {
 			return fmt.Errorf("no account has a problem: %s", out)

@@ -164,7 +164,7 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 		`{bridge: {address: "b:9091", caPin: "` + testCAPin +
 			`", proxied: true}, serviceAccountToken: {audience: a}, token: {}}`: "could reuse the token",
 		`serviceAccountToken: {audience: a, expirationSeconds: 60}`: "/serviceAccountToken/expirationSeconds",
-		`accounts: [{name: "a b"}]`:                                 "/accounts/0/name",
+		`accounts: [{name: "a/b"}]`:                                 "/accounts/0/name",
 		`accounts: [{name: a}, {name: a}]`:                          `duplicate account "a"`,
 		`accounts: [{name: a, kubeconfigContents: x}]`:              "/accounts/0",
 		`rbac: {namespaces: [shop]}`:                                "must set namespaces and onlyNamespacedResources: true",

@@ -77,7 +77,7 @@ func (p *fixture) agentCases() []limitCase {
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
 		{"BodyNumberLength", object(`{"a":` + strings.Repeat("1", 10*limits.BodyNumberLength) + "}"), []string{"500"}},
-		{"BodyNameBytes", object(`{"` + strings.Repeat("n", 10*limits.BodyNameBytes) + `":1}`), []string{"40000"}},
+		{"BodyNameBytes", object(`{"` + strings.Repeat("n", 10*limits.BodyNameBytes) + `":1}`), []string{"50000"}},
 		{"MetricsBytes", p.metricsSender(strings.Repeat("# nothing\n", limits.MetricsBytes)), []string{"left out"}},
 		{"MetricSeries", p.metricsSender(metricsWithSeries(10 * limits.MetricSeries)), []string{"left out"}},
 		{"CertificateRequestBytes", p.sendLargeCSR,

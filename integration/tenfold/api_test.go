@@ -39,7 +39,7 @@ func (p *fixture) apiCases() []limitCase {
 		{"Operations", p.sendManyOperations, []string{"4096 commands are already running"}},
 		{"AdminConnections", p.openIdleConnections, []string{"the newest is answered"}},
 		{"KubeconfigBytes", account(definition("kubeconfigContents", strings.Repeat("k", 10*limits.KubeconfigBytes))),
-			[]string{"400", "maximum 262144"}},
+			[]string{"400", "maximum 1048576"}},
 		{"DefinitionBytes", account(definition("kubeconfigContents\":\"x\",\"environment",
 			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "maximum 262144"}},
 		{"AccountsPerRequest", account("[" + strings.Repeat("{},", 10*limits.AccountsPerRequest) + "{}]"),

@@ -7,12 +7,11 @@ package glob
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-)
 
-var accountPatternSyntax = regexp.MustCompile(`^[A-Za-z0-9._*-]+$`)
+	"github.com/fairlead/fairlead/internal/accountname"
+)
 
 // ValidateAccountPatterns returns an error if patterns is empty or contains an invalid account name pattern.
 func ValidateAccountPatterns(patterns []string) error {
@@ -20,8 +19,8 @@ func ValidateAccountPatterns(patterns []string) error {
 		return errors.New(`accounts: at least one pattern is required; * is a wildcard, and "*" matches all accounts`)
 	}
 	for _, p := range patterns {
-		if !accountPatternSyntax.MatchString(p) {
-			return fmt.Errorf("accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", p)
+		if err := accountname.ValidatePattern(p); err != nil {
+			return fmt.Errorf("accounts: pattern %w", err)
 		}
 	}
 	return nil

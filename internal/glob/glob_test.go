@@ -26,7 +26,7 @@ func TestMatchAny_EmptyListMatchesNothing(t *testing.T) {
 }
 
 func TestValidateAccountPatterns_RejectsInvalidPatterns(t *testing.T) {
-	for _, bad := range [][]string{nil, {""}, {"a b"}, {"prod", "a/b"}} {
+	for _, bad := range [][]string{nil, {""}, {"a,b"}, {"prod", "a/b"}} {
 		if glob.ValidateAccountPatterns(bad) == nil {
 			t.Errorf("patterns %q were accepted", bad)
 		}

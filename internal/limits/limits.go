@@ -17,7 +17,7 @@ const (
 	// NameBytes is the length of an agent name: the session is closed.
 	NameBytes = 253
 	// AccountNameBytes is the length of an account name: the account is rejected.
-	AccountNameBytes = 63 // The derived names must fit Clouddriver's columns.
+	AccountNameBytes = NameBytes // Older bridges close the session of an agent that declares a longer name.
 	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs a message.
 	DeclarationBytes = 1 << 20
 	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to
@@ -37,7 +37,7 @@ const (
 	// BodyNumberLength is the length of a number in a cached resource: the resource is rejected.
 	BodyNumberLength = 500
 	// BodyNameBytes is the length of a field name in a cached resource: the resource is rejected.
-	BodyNameBytes = 40_000
+	BodyNameBytes = 50_000
 	// MetricsBytes is the size of an agent's metrics: the metrics are dropped.
 	MetricsBytes = 128 << 10
 	// MetricSeries is the number of metric series per agent: additional series are dropped.
@@ -108,7 +108,7 @@ const (
 	// OperationTimeout is the duration of a command: the command is canceled.
 	OperationTimeout = 24 * time.Hour
 	// KubeconfigBytes is the size of a dynamic account's kubeconfig: the account is rejected.
-	KubeconfigBytes = 256 << 10
+	KubeconfigBytes = 1 << 20 // This is the maximum size of a Kubernetes Secret.
 	// DefinitionBytes is the size of a dynamic account's other settings: the account is rejected.
 	DefinitionBytes = 256 << 10
 	// AccountsPerRequest is the number of dynamic accounts per request: the request is rejected.

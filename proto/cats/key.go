@@ -66,6 +66,9 @@ func appendID(dst []byte, account string, k Key) []byte {
 	return appendIDPart(dst, k.Name)
 }
 
+// IDPart returns text as it appears in an ID, where a colon would be a separator.
+func IDPart(text string) string { return string(appendIDPart(nil, text)) }
+
 func appendIDPart(dst []byte, part string) []byte {
 	start := len(dst)
 	dst = append(dst, part...)

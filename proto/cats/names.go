@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"unicode/utf16"
 )
 
 // MaximumTableNamespace is the maximum length of the sql.table-namespace setting. Clouddriver does not start with a
@@ -16,6 +17,15 @@ const (
 	maxAgentNameLength = 127
 )
 
+// keptAgentNameLength is how much of a long caching agent name precedes the 32 digits of its hash.
+const keptAgentNameLength = maxAgentNameLength - 32
+
+// The classes of the caching agents of Clouddriver's built-in provider.
+const (
+	coreAgentClass         = "KubernetesCoreCachingAgent"
+	unregisteredAgentClass = "KubernetesUnregisteredCustomResourceCachingAgent"
+)
+
 // AgentName returns the value of the agent column for rows of a type. It is the name of the caching agent that
 // Clouddriver's built-in provider would use with one cache thread. The existing rows therefore stay valid when an
 // account moves between that provider and Fairlead. Set custom if the account's customResources list the kind.
@@ -24,15 +34,43 @@ func AgentName(account string, t Type, custom bool) string {
 	case custom:
 		return shortenAgentName(fmt.Sprintf("%s/CustomKubernetes(%s)[1/1]", account, t))
 	case t.isLogical() || t.Native():
-		return shortenAgentName(account + "/KubernetesCoreCachingAgent[1/1]")
+		return shortenAgentName(account + "/" + coreAgentClass + "[1/1]")
 	default:
-		return shortenAgentName(account + "/KubernetesUnregisteredCustomResourceCachingAgent[1/1]")
+		return shortenAgentName(account + "/" + unregisteredAgentClass + "[1/1]")
 	}
 }
 
 // RelAgentName returns the value of the rel_agent column for links to a type, such as "pod:account/KubernetesCore…".
 func RelAgentName(account string, to Type, custom bool) string {
 	return shortenAgentName(string(to) + ":" + AgentName(account, to, custom))
+}
+
+// AgentPrefix returns the text that starts the rel_agent column of all of an account's links to relType or, if relType
+// is empty, the agent column of all its rows. complete reports whether the prefix includes the whole account name. If
+// it does not, accounts with similar names have the same prefix.
+func AgentPrefix(account string, relType Type) (prefix string, complete bool) {
+	whole := account + "/"
+	if relType != "" {
+		whole = string(relType) + ":" + whole
+	}
+	prefix, _ = truncateUTF16(whole, keptAgentNameLength)
+	return prefix, prefix == whole
+}
+
+// MayBeShortened reports whether a value of the agent or rel_agent column has the length of a shortened name.
+func MayBeShortened(agent string) bool { return utf16Length(agent) == maxAgentNameLength }
+
+// PollingAgentNames returns the values that Clouddriver's built-in provider writes to the agent column for an account
+// with up to maxThreads cache threads. It omits the caching agents of declared custom resources.
+func PollingAgentNames(account string, maxThreads int) (names []string) {
+	for threads := 1; threads <= maxThreads; threads++ {
+		for thread := 1; thread <= threads; thread++ {
+			for _, class := range []string{coreAgentClass, unregisteredAgentClass} {
+				names = append(names, shortenAgentName(fmt.Sprintf("%s/%s[%d/%d]", account, class, thread, threads)))
+			}
+		}
+	}
+	return names
 }
 
 // TableName returns the name of the table for a type's rows or, if rel is true, for its links
@@ -85,12 +123,29 @@ func shortenAgentName(agent string) string {
 	}
 	hash := murmurHex(agent)
 	colon := strings.IndexByte(agent, ':')
+	if colon >= 0 {
+		colon = utf16Length(agent[:colon])
+	}
 	if colon > maxAgentNameLength-2 {
 		colon = -1 // Clouddriver rejects such a type
 	}
-	keep := max(maxAgentNameLength-len(hash)-1, colon) + 1
-	hashLength := min(len(hash), maxAgentNameLength-colon-1)
-	return truncate(agent, keep) + hash[:hashLength]
+	kept, split := truncateUTF16(agent, max(keptAgentNameLength, colon+1))
+	if split {
+		kept += "?" // Java encodes half of a surrogate pair as a question mark.
+	}
+	return kept + hash[:min(len(hash), maxAgentNameLength-colon-1)]
+}
+
+// truncateUTF16 returns the whole characters within the first n UTF-16 code units of s. split reports whether the limit
+// falls inside the next character.
+func truncateUTF16(s string, n int) (prefix string, split bool) {
+	for i, r := range s {
+		if utf16.RuneLen(r) > n {
+			return s[:i], n > 0
+		}
+		n -= utf16.RuneLen(r)
+	}
+	return s, false
 }
 
 func truncate(s string, n int) string { return s[:min(n, len(s))] }

@@ -92,3 +92,33 @@ func TestAgentName_MatchesSingleThreadedClouddriver(t *testing.T) {
 		t.Errorf("RelAgentName = %q, want %q", got, want)
 	}
 }
+
+// Java counts UTF-16 code units, and keeps 95 of them before the hash.
+func TestAgentName_ShortensNonASCIINamesByCodeUnits(t *testing.T) {
+	for account, kept := range map[string]string{
+		strings.Repeat("ü", 100): strings.Repeat("ü", 95),
+		strings.Repeat("🚀", 60):  strings.Repeat("🚀", 47) + "?",
+		strings.Repeat("ü", 60) + ":" + strings.Repeat("n", 60): strings.Repeat("ü", 60) + ":" + strings.Repeat("n",
+			34),
+	} {
+		got := AgentName(account, "pod", false)
+		if want := kept + murmurHex(account+"/KubernetesCoreCachingAgent[1/1]"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAgentPrefix_StartsEveryAgentName(t *testing.T) {
+	for _, character := range []string{"n", "ü", "🚀"} {
+		for length := 1; length < 130; length++ {
+			account := strings.Repeat(character, length)
+			for relType, agent := range map[Type]string{"": AgentName(account, "X.example.com", false),
+				"pod": RelAgentName(account, "pod", false)} {
+				prefix, complete := AgentPrefix(account, relType)
+				if !strings.HasPrefix(agent, prefix) || complete != strings.HasSuffix(prefix, account+"/") {
+					t.Fatalf("prefix of %q: got %q, complete: %t", agent, prefix, complete)
+				}
+			}
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/labels"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -103,15 +104,9 @@ func (a Account) Link() *linkv1.Account {
 }
 
 var (
-	// accountNamePattern matches valid account names. It excludes : and /, because Clouddriver embeds the name in cache
-	// keys and caching agent names, which use these characters as separators.
-	accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
-	dnsLabelPattern    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-	kindPattern        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
+	dnsLabelPattern = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	kindPattern     = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
-
-// maxAccountNameLength is the bridge's limit, which ensures that all derived names fit into Clouddriver's tables.
-const maxAccountNameLength = 63
 
 func (a *Account) validate() error {
 	return errors.Join(
@@ -134,21 +129,11 @@ func (a *Account) validate() error {
 }
 
 func (a *Account) validateName() error {
-	switch {
-	case a.Name == "":
+	if a.Name == "" {
 		return errors.New("name is required; set it to the account name that pipelines use")
-	case !accountNamePattern.MatchString(a.Name):
-		return fmt.Errorf(
-			"name: invalid value %q: must start with a letter or digit and contain only letters, digits, dots, underscores and dashes",
-			a.Name,
-		)
-	case len(a.Name) > maxAccountNameLength:
-		return fmt.Errorf(
-			"name: %q has %d characters, but Clouddriver's cache allows at most %d",
-			a.Name,
-			len(a.Name),
-			maxAccountNameLength,
-		)
+	}
+	if err := accountname.Validate(a.Name); err != nil {
+		return fmt.Errorf("name: %w", err)
 	}
 	return nil
 }
@@ -173,14 +158,24 @@ func validateMutuallyExclusive(oneName string, one []string, otherName string, o
 	return nil
 }
 
+// removeDuplicateEntries removes repeated namespaces and kinds, which Clouddriver accepts, so that none is watched
+// twice.
+func (a *Account) removeDuplicateEntries() {
+	for _, list := range []*[]string{&a.Namespaces, &a.OmitNamespaces, &a.Kinds, &a.OmitKinds} {
+		seen := map[string]bool{}
+		*list = slices.DeleteFunc(*list, func(entry string) bool {
+			repeated := seen[entry]
+			seen[entry] = true
+			return repeated
+		})
+	}
+}
+
 func validateEntries(field string, values []string, pattern *regexp.Regexp, message string) error {
 	var errs []error
-	for i, v := range values {
-		switch {
-		case !pattern.MatchString(v):
+	for _, v := range values {
+		if !pattern.MatchString(v) {
 			errs = append(errs, fmt.Errorf("%s: %q %s", field, v, message))
-		case slices.Contains(values[:i], v):
-			errs = append(errs, fmt.Errorf("%s: duplicate entry %q", field, v))
 		}
 	}
 	return errors.Join(errs...)

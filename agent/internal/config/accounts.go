@@ -84,6 +84,7 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 				)
 			}
 		}
+		c.account.removeDuplicateEntries()
 		if err := c.account.validate(); err != nil {
 			for _, e := range flattenErrors(err) {
 				c.errs = append(c.errs, b.withPosition(nodes[i], e))

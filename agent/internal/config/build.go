@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/yamltree"
 	"github.com/fairlead/fairlead/proto/certfile"
@@ -113,7 +114,7 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 		}
 	}
 	for _, n := range accounts {
-		if name := yamltree.Lookup(n, "name"); name != nil && accountNamePattern.MatchString(name.Value.Value) {
+		if name := yamltree.Lookup(n, "name"); name != nil && accountname.Validate(name.Value.Value) == nil {
 			b.accountNames = append(b.accountNames, name.Value.Value)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/fairlead/fairlead/internal/accountname"
 )
 
 // fixture provides a temporary root directory and environment variables.
@@ -335,8 +337,8 @@ func TestLoad_RejectsInvalidFiles(t *testing.T) {
 func TestLoad_RejectsOnlyInvalidAccounts(t *testing.T) {
 	for _, c := range []struct{ account, want string }{
 		{"{kubeconfigFile: ROOT/kubeconfig}", "name is required"},
-		{"{name: 'a b', kubeconfigFile: ROOT/kubeconfig}", `name: invalid value "a b": must start with a letter or digit and contain only letters, digits`},
-		{"{name: " + strings.Repeat("a", 64) + ", kubeconfigFile: ROOT/kubeconfig}", `has 64 characters, but Clouddriver's cache allows at most 63`},
+		{"{name: 'a/b', kubeconfigFile: ROOT/kubeconfig}", `name: "a/b" must not contain '/', because Clouddriver`},
+		{"{name: " + strings.Repeat("a", 254) + ", kubeconfigFile: ROOT/kubeconfig}", `too long (254 bytes, maximum 253)`},
 		{"{name: a}", "kubeconfigFile is required; specify a kubeconfig file, or set serviceAccount: true"},
 		{"{name: a, kubeconfigFile: ROOT/none}", "none: no such file or directory; mount the kubeconfig at this path"},
 		{"{name: a, kubeconfigFile: ROOT}", "is a directory; specify the kubeconfig file"},
@@ -350,7 +352,6 @@ func TestLoad_RejectsOnlyInvalidAccounts(t *testing.T) {
 			`namespaces [x] and omitNamespaces [y] are mutually exclusive`},
 		{"{name: a, serviceAccount: true, kinds: [x], omitKinds: [y]}",
 			`kinds [x] and omitKinds [y] are mutually exclusive`},
-		{"{name: a, serviceAccount: true, namespaces: [x, x]}", `namespaces: duplicate entry "x"`},
 		{"{name: a, serviceAccount: true, namespaces: ['UP']}", `namespaces: "UP" is not a valid namespace name`},
 		{"{name: a, serviceAccount: true, namespaces: x}", `namespaces: expected a list of strings, got "x"`},
 		{"{name: a, serviceAccount: true, kinds: ['a/b']}", `kinds: "a/b" is not a valid kind`},
@@ -576,9 +577,22 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		for _, a := range c.Accounts {
-			if !accountNamePattern.MatchString(a.Name) {
+			if accountname.Validate(a.Name) != nil {
 				t.Errorf("account %q is served", a.Name)
 			}
 		}
 	})
+}
+
+func TestLoad_AcceptsWhatClouddriverAccepts(t *testing.T) {
+	const name = "ops@gke_np-warehouse-shared-acme_us-east1_warehouse-shared-k8s-np-us-east1: zürich"
+	c := newFixture(t).mustLoad(`kubernetes: {accounts: [{name: "` + name +
+		`", kubeconfigFile: ROOT/kubeconfig, namespaces: [x, y, x], kinds: [pod, pod]}]}`)
+	if len(c.Accounts) != 1 {
+		t.Fatalf("rejected: %v", c.Refused)
+	}
+	a := c.Accounts[0]
+	if a.Name != name || !slices.Equal(a.Namespaces, []string{"x", "y"}) || !slices.Equal(a.Kinds, []string{"pod"}) {
+		t.Errorf("got %+v", a)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
+	"github.com/fairlead/fairlead/internal/shell"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
@@ -208,9 +209,9 @@ func (b *builder) joinCommand() string {
 	case 0:
 		return "fairlead token create --accounts NAME"
 	case 1:
-		return "fairlead agent join --account " + names[0]
+		return "fairlead agent join --account " + shell.Quote(names[0])
 	default:
-		return "fairlead token create --accounts " + strings.Join(names, ",")
+		return "fairlead token create --accounts " + shell.Quote(strings.Join(names, ","))
 	}
 }
 

@@ -5,22 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/accountname"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
-
-// maxNameLength is the maximum length of an account name. It ensures that every key derived from the name fits into
-// Clouddriver's tables.
-const maxNameLength = limits.AccountNameBytes
-
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // Scope defines which accounts an agent's identity may serve. DenialReason returns "" for those accounts. For any other
 // account, it returns the reason for the rejection and how to fix it.
@@ -45,7 +38,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		reason := checkNameAndScope(d.GetName(), scope)
 		policy := r.policyFor(d.GetName())
 		if other, duplicate := seen[store.FoldAccountName(d.GetName())]; duplicate && reason == "" {
-			reason = fmt.Sprintf("name: the agent declares both %q and %q; account names must differ by more than case", other,
+			reason = fmt.Sprintf("name: the agent declares both %q and %q; account names must differ by more than case and accents", other,
 				d.GetName())
 		}
 		if reason == "" {
@@ -95,12 +88,8 @@ func withAgentZone(agent *linkv1.Agent, d *linkv1.Account) *linkv1.Account {
 
 // CheckName returns the reason why name is not a valid account name, or "" if it is valid.
 func CheckName(name string) string {
-	switch {
-	case !namePattern.MatchString(name):
-		return fmt.Sprintf("name: invalid value %q: must start with a letter or digit and contain only letters, digits, '.', '_' and '-'",
-			name)
-	case len(name) > maxNameLength:
-		return fmt.Sprintf("name: too long (%d characters, maximum %d)", len(name), maxNameLength)
+	if err := accountname.Validate(name); err != nil {
+		return "name: " + err.Error()
 	}
 	return ""
 }
@@ -200,7 +189,7 @@ func (r *Registry) CheckGroupNameConflict(ctx context.Context, name string) (rea
 }
 
 func caseConflictReason(name, other string) string {
-	return fmt.Sprintf("name: %q differs from account %q only by case, and Clouddriver's tables are case-insensitive; choose another name", name, other)
+	return fmt.Sprintf("name: %q differs from account %q only by case or accents, which Clouddriver's tables ignore; choose another name", name, other)
 }
 
 // findNameIgnoringCase returns the name of the account that matches name case-insensitively, or the folded name if

@@ -18,7 +18,7 @@ func TestCheckName_LimitsLength(t *testing.T) {
 		t.Error(problem)
 	}
 	if problem := accounts.CheckName(strings.Repeat("n", 10*limits.AccountNameBytes)); !strings.Contains(problem,
-		"630 characters, maximum 63") {
+		"2530 bytes, maximum 253") {
 		t.Errorf("%q", problem)
 	}
 }

@@ -151,10 +151,10 @@ func testReleaseDuringCleanup(t *testing.T, d *storetest.DB) {
 
 func testVerdicts(t *testing.T, d *storetest.DB) {
 	r := startRegistry(t, d, "b", &fakeCache{})
-	reasons := declare(t, r, prefixScope{"prod", "Prod", "-", strings.Repeat("p", 3)}, "prod", "Prod", "other",
-		"-x", strings.Repeat("p", 64), "", "prod/x", strings.Repeat("p", 63))
-	for i, want := range []string{"", "differ by more than case", `does not cover account "other"`, "must start with",
-		"64 characters", "must start with", "must start with", ""} {
+	reasons := declare(t, r, prefixScope{"prod", "Prod", "pröd", "-", strings.Repeat("p", 3)}, "prod", "Prod", "other",
+		"-x,y", strings.Repeat("p", 254), "", "prod/x", strings.Repeat("p", 253), "pröd")
+	for i, want := range []string{"", "differ by more than case", `does not cover account "other"`, "with commas",
+		"254 bytes", "must not be empty", "URL paths", "", `declares both "prod" and "pröd"`} {
 		if want == "" && reasons[i] != "" || !strings.Contains(reasons[i], want) {
 			t.Errorf("account %d: %q, want %q", i, reasons[i], want)
 		}

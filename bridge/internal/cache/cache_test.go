@@ -200,6 +200,8 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"names that collide under the collation":                           testCollationCollisions,
 		"a snapshot is compared, listed and swept":                         testSnapshotResync,
 		"leftovers of polling are swept on request":                        testSweepLeftovers,
+		"tells accounts apart whose caching agent names are shortened":     testShortenedAgentNames,
+		"stores links to kinds with long names":                            testLinksToLongKinds,
 		"removes only the specified account from every table":              testRemove,
 		"concurrent removals do not mistake each other for an attach":      testConcurrentRemovals,
 		"an account is removed completely while others write":              testRemoveUnderLoad,

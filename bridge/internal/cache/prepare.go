@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/catslink"
@@ -110,11 +109,6 @@ func (w *Writer) newLinkItem(account string, l *linkv1.Link) (writeItem, error) 
 		return it, fmt.Errorf("cannot store links to type %s: the type name is longer than %d characters", link.To.Type,
 			cats.MaximumTypeLength)
 	}
-	relAgent := w.relAgentName(account, link.To.Type)
-	if !strings.HasPrefix(relAgent, string(link.To.Type)+":"+account+"/") {
-		return it, fmt.Errorf(
-			"cannot store links to type %s: the type and account names together are too long for Clouddriver's rel_agent column", link.To.Type)
-	}
 	from, err := link.From.ID(account)
 	if err != nil {
 		return it, err
@@ -123,7 +117,8 @@ func (w *Writer) newLinkItem(account string, l *linkv1.Link) (writeItem, error) 
 	if err != nil {
 		return it, err
 	}
-	it.link = &store.Link{UUID: it.entryKey, ID: from, RelID: to, RelAgent: relAgent, RelType: string(link.To.Type)}
+	it.link = &store.Link{UUID: it.entryKey, ID: from, RelID: to, RelAgent: w.relAgentName(account, link.To.Type),
+		RelType: string(link.To.Type)}
 	return it, nil
 }
 

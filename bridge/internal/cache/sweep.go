@@ -128,12 +128,17 @@ func (w *Writer) FindOrphanedRows(ctx context.Context, include func(account stri
 		}
 		t, typeLoaded := cats.Type(""), false
 		for _, agent := range agents {
-			rel, name := "", agent
+			rel, ownerTable := "", table
 			if isLinks {
-				rel, name, _ = strings.Cut(agent, ":")
+				rel, _, _ = strings.Cut(agent, ":")
+			} else if strings.EqualFold(table, w.rowTable(cats.Applications)) {
+				ownerTable = w.rowTable(cats.Clusters)
 			}
-			account, _, _ := strings.Cut(name, "/")
-			if !include(account) {
+			account, err := w.opts.Store.AccountOfCachingAgent(ctx, ownerTable, agent, isLinks)
+			if err != nil {
+				return nil, err
+			}
+			if account == "" || !include(account) {
 				continue
 			}
 			if !typeLoaded {

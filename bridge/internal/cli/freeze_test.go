@@ -25,7 +25,7 @@ func TestFreeze_BlocksChangesUntilUnfreeze(t *testing.T) {
 		{"freeze prod-* --for 2h", cmdutil.ExitUsage, []string{"--reason is required"}},
 		{"freeze prod-* --reason x", cmdutil.ExitUsage, []string{"--until or --for is required"}},
 		{"freeze prod-* --reason x --for 2h --until 18:00", cmdutil.ExitUsage, []string{"[for until] were all set"}},
-		{"freeze prod/eu --reason x --for 2h", cmdutil.ExitUsage, []string{`pattern "prod/eu" may contain only`}},
+		{"freeze prod/eu --reason x --for 2h", cmdutil.ExitUsage, []string{`pattern "prod/eu" must not contain`}},
 		{"freeze prod-* edge --for 2h10m --reason <b>incident</b>", 0, []string{"PATTERN  ACCOUNTS", "prod-*   2  ",
 			"edge     0  ", `warning: "edge" matches no account`, "in 2h", "admin.tokenFile", "<b>incident</b>"}},
 		{"account list", 0, []string{"prod-eu  Frozen   Connected", "test     Healthy  Connected", "frozen until "}},

@@ -2,11 +2,14 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/internal/accountname"
 )
 
 // AccountPolicy holds the log level, limits and health settings for the matching accounts. CachePolicy controls what is
@@ -97,11 +100,14 @@ func (r *decoder) validateAccountPatterns(n *yaml.Node, path string, patterns []
 		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
 	}
 	for _, pattern := range patterns {
-		if !accountGlobRegexp.MatchString(pattern) {
-			r.addProblem(n, "%s.accounts: pattern %q may contain only letters, digits, '.', '_', '-' and '*'", path, pattern)
+		if err := accountname.ValidatePattern(pattern); err != nil {
+			r.addProblem(n, "%s.accounts: pattern %v", path, err)
 		}
 	}
 }
+
+// regexpSyntaxPattern matches the syntax that is typical of a regular expression and unusual in an account name.
+var regexpSyntaxPattern = regexp.MustCompile(`^\^|\$$|[|\[\\?]|\.\+|\(\.\*`)
 
 // validate returns an error for each invalid scan setting.
 func (s *Scan) validate() (problems []error) {
@@ -111,16 +117,12 @@ func (s *Scan) validate() (problems []error) {
 		patterns []string
 	}{{"stored", s.Stored}, {"configured", s.Configured}, {"except", s.Except}} {
 		for _, pattern := range list.patterns {
-			if !accountGlobRegexp.MatchString(pattern) {
-				problems = append(
-					problems,
-					fmt.Errorf(
-						"%s%s: pattern %q may contain only letters, digits, '.', '_', '-' and '*'; regular expressions are not supported",
-						fieldPath,
-						list.name,
-						pattern,
-					),
-				)
+			// The Armory Scale Agent's setting takes regular expressions, which would silently match nothing here.
+			if regexpSyntaxPattern.MatchString(pattern) {
+				problems = append(problems, fmt.Errorf("%s%s: pattern %q: regular expressions are not supported; "+
+					"use * as a wildcard", fieldPath, list.name, pattern))
+			} else if err := accountname.ValidatePattern(pattern); err != nil {
+				problems = append(problems, fmt.Errorf("%s%s: pattern %w", fieldPath, list.name, err))
 			}
 		}
 	}

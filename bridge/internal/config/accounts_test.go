@@ -47,7 +47,7 @@ accounts:
 func TestAccountPolicies_RejectsInvalidSettings(t *testing.T) {
 	for policy, wants := range map[string][]string{
 		`{logLevel: info}`:    {"at least one pattern"},
-		`{accounts: ["a b"]}`: {`pattern "a b"`},
+		`{accounts: ["a/b"]}`: {`pattern "a/b"`},
 		`{accounts: ["*"], loglevl: info}`: {
 			"fairlead-bridge.yml:12: accounts.policies[0].loglevl: unknown setting", "did you mean logLevel?"},
 		`{accounts: ["*"], logLevel: trace}`:                   {`invalid value "trace": must be one of debug, info, warn, error`},

@@ -63,8 +63,8 @@ func TestParseGroup_UsesFileFormat(t *testing.T) {
 
 func TestLoad_RejectsInvalidGroups(t *testing.T) {
 	for groups, want := range map[string]string{
-		`  - {accounts: ["*"]}`:                                        `accounts.groups[0].name: "" is not a valid account name`,
-		`  - {name: "eu-*", accounts: ["*"]}`:                          `accounts.groups[0].name: "eu-*" is not a valid account name`,
+		`  - {accounts: ["*"]}`:                                        `accounts.groups[0].name: must not be empty`,
+		`  - {name: "eu-*", accounts: ["*"]}`:                          `accounts.groups[0].name: "eu-*" must not contain`,
 		`  - {name: eu}`:                                               "accounts.groups[0].accounts: at least one pattern",
 		`  - {name: eu, accounts: ["*"], waves: [many]}`:               `accounts.groups[0].waves: invalid value "many": must be a number`,
 		`  - {name: eu, accounts: ["*"], waves: [200%]}`:               `accounts.groups[0].waves: invalid value "200%": must be a number`,

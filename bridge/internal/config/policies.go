@@ -47,8 +47,7 @@ func (c *Cache) Policy(account string, matches func(pattern, name string) bool) 
 }
 
 var (
-	accountGlobRegexp = regexp.MustCompile(`^[A-Za-z0-9._*-]+$`)
-	kindRegexp        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
+	kindRegexp = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
 
 // decodeCachePolicies decodes the value of cache.policies.

@@ -56,7 +56,7 @@ func TestCachePolicies_RejectsInvalidSettings(t *testing.T) {
 		"x":                              "fairlead-bridge.yml:2: cache.policies: expected a list",
 		"[x]":                            "fairlead-bridge.yml:2: cache.policies[0]: expected a mapping",
 		"[{}]":                           `cache.policies[0].accounts: at least one pattern is required; use "*" to match all accounts`,
-		"[{accounts: [a b]}]":            `cache.policies[0].accounts: pattern "a b" may contain only`,
+		"[{accounts: [a/b]}]":            `cache.policies[0].accounts: pattern "a/b" must not contain`,
 		"[{accounts: [a], kind: [pod]}]": "cache.policies[0].kind: unknown setting (valid settings: accounts, all, cachingPolicies, customResources, kinds, omitKinds, onlySpinnakerManaged",
 		"[{accounts: [a], all: maybe}]":  "cache.policies[0].all: expected true or false",
 		"[{accounts: [a], all: true, kinds: [pod]}]":                                                      `"all: true" and "kinds" are mutually exclusive; remove one of them`,

@@ -79,7 +79,11 @@ func parseGroupForm(req *pageRequest) (d groupspec.Definition, p groupFormPage) 
 		case *json.Number:
 			*field = json.Number(text)
 		case *[]string:
-			*field = splitList(text)
+			if key == "accounts" || key == "except" {
+				*field = splitPatterns(text)
+			} else {
+				*field = splitList(text)
+			}
 		case *map[string]string:
 			*field = map[string]string{}
 			for _, pair := range splitList(text) {
@@ -91,6 +95,16 @@ func parseGroupForm(req *pageRequest) (d groupspec.Definition, p groupFormPage) 
 		}
 	}
 	return d, p
+}
+
+// splitPatterns splits a list of account name patterns at commas and line breaks. A name can contain spaces.
+func splitPatterns(text string) (patterns []string) {
+	for pattern := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if pattern = strings.TrimSpace(pattern); pattern != "" {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
 }
 
 func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage) error {

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"html"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -206,5 +207,35 @@ func TestKubeconfigForm_PreviewsBeforeStoring(t *testing.T) {
 	form = url.Values{"account": {"prod"}, "address": {"a:1"}}
 	if code, _ := viewer.post("/console/join", form); code != http.StatusForbidden {
 		t.Errorf("a viewer created a token: %d", code)
+	}
+}
+
+func TestConsole_KeepsAccountNamesAsText(t *testing.T) {
+	const name = `ops@eks:zürich+1 & <img src=x> #2`
+	f := newFixture(t)
+	r := f.logIn(f.adminToken())
+	// followLink returns the page that the first matching attribute of a page points to.
+	followLink := func(page, attribute string) string {
+		t.Helper()
+		match := regexp.MustCompile(attribute).FindStringSubmatch(page)
+		if match == nil || strings.Contains(page, "<img src=x") {
+			t.Fatalf("want %s and no image in %s", attribute, page)
+		}
+		code, text := r.get(html.UnescapeString(match[1]))
+		if code != http.StatusOK || !strings.Contains(html.UnescapeString(text), name) {
+			t.Fatalf("%s: %d %s", match[1], code, text)
+		}
+		return text
+	}
+	_, joined := r.post("/console/join", url.Values{"account": {name}, "address": {"a:1"}})
+	f.connectAgent("agent-eu", "v1", nil, name)
+	followLink(followLink(joined, `data-from="([^"]+)"`), `data-from="([^"]+)"`)
+	_, list := r.get("/console/accounts")
+	followLink(list, `href="(/console/accounts/[^"]+)"`)
+
+	r.post("/console/set-group", url.Values{"name": {"EU shops"}, "accounts": {name + ", other"}})
+	if code, text := r.get("/console/groups/EU%20shops"); code != http.StatusOK ||
+		!strings.Contains(text, `href="/console/accounts/ops@eks`) {
+		t.Errorf("the group does not list its member: %d %s", code, text)
 	}
 }

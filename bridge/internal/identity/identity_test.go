@@ -356,7 +356,7 @@ func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 	if err != nil || len(list) != 2 || list[0].LastUsedAt == 0 || list[0].RevokedAt == 0 || list[1].ExpiresAt == 0 {
 		t.Errorf("%+v, %v", list, err)
 	}
-	if _, _, err := tokens.Create(ctx, []string{"a b"}, 0, ""); err == nil {
+	if _, _, err := tokens.Create(ctx, []string{"a/b"}, 0, ""); err == nil {
 		t.Error("a bad pattern was accepted")
 	}
 	if _, _, err := tokens.Create(ctx, []string{"a"}, 0, strings.Repeat("x", 256)); err == nil {

@@ -77,12 +77,12 @@ func TestCertificateRule_MatchesConfiguredFields(t *testing.T) {
 		}
 	}
 	for want, rule := range map[string]identity.CertificateRule{
-		"at least one pattern":                 {Subject: []string{"x"}},
-		"does not specify which":               {Accounts: []string{"a"}},
-		"is not a valid regular expression":    {Accounts: []string{"a"}, Subject: []string{"("}},
-		"matches everything; use a more":       {Accounts: []string{"a"}, Issuer: []string{".*"}},
-		"is empty or matches everything":       {Accounts: []string{"a"}, DNS: []string{"*"}},
-		"may contain only letters, digits, '.": {Accounts: []string{"a b"}, DNS: []string{"x"}},
+		"at least one pattern":              {Subject: []string{"x"}},
+		"does not specify which":            {Accounts: []string{"a"}},
+		"is not a valid regular expression": {Accounts: []string{"a"}, Subject: []string{"("}},
+		"matches everything; use a more":    {Accounts: []string{"a"}, Issuer: []string{".*"}},
+		"is empty or matches everything":    {Accounts: []string{"a"}, DNS: []string{"*"}},
+		"must not contain '/'":              {Accounts: []string{"a/b"}, DNS: []string{"x"}},
 	} {
 		if err := rule.Compile(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", rule, err, want)

@@ -42,9 +42,17 @@ func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	}
 	// Always list the caching agent for undeclared custom kinds, because the account may start caching such a kind at
 	// any time.
-	agents = append(agents, cats.AgentName(a.Declaration.GetName(), "Any.example.com", false))
+	addRowAgent := func(t cats.Type, custom bool) {
+		agent := cats.AgentName(a.Declaration.GetName(), t, custom)
+		agents = append(agents, agent)
+		// Clouddriver's cleanup drops everything up to the first colon, even if the colon is part of the account name.
+		if _, rest, found := strings.Cut(agent, ":"); found {
+			agents = append(agents, rest)
+		}
+	}
+	addRowAgent("Any.example.com", false)
 	add := func(t cats.Type, custom bool) {
-		agents = append(agents, cats.AgentName(a.Declaration.GetName(), t, custom))
+		addRowAgent(t, custom)
 		// A link's rel_agent column has the form "TYPE:AGENT", and Clouddriver's cleanup looks up only the AGENT part.
 		// List that part too. It differs from the caching agent's name if the value was shortened to fit the column.
 		if _, agent, found := strings.Cut(cats.RelAgentName(a.Declaration.GetName(), t, custom), ":"); found {

@@ -170,6 +170,16 @@ func TestCacheTypesAndAgents_IncludesAllAgentNames(t *testing.T) {
 	}
 }
 
+// Clouddriver's cleanup looks up only the text after the first colon of a caching agent name.
+func TestCacheTypesAndAgents_CoversAccountNamesWithColons(t *testing.T) {
+	_, agents := cacheTypesAndAgents(call.Account{Declaration: &linkv1.Account{Name: "eks:eu:a"}})
+	for _, want := range []string{"eu:a/KubernetesCoreCachingAgent[1/1]", "eks:eu:a/KubernetesCoreCachingAgent[1/1]"} {
+		if !slices.Contains(agents, want) {
+			t.Errorf("%s is missing in %v", want, agents)
+		}
+	}
+}
+
 func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 	a := call.Account{
 		Declaration: &linkv1.Account{

@@ -2,10 +2,14 @@ package store
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // Account is a row of fairlead_account. DeclarationJSON and ClusterInfoJSON are JSON, because bridges of different
@@ -26,8 +30,16 @@ type Account struct {
 	Revision          uint64
 }
 
-// FoldAccountName normalizes an account or group name for case-insensitive comparison.
-func FoldAccountName(name string) string { return strings.ToLower(name) }
+// FoldAccountName normalizes an account or group name, so that the names that Clouddriver's tables cannot tell apart
+// are equal. Those tables ignore case and accents. For an ASCII name, the result is the name in lowercase.
+func FoldAccountName(name string) string {
+	folded := cats.Fold(name)
+	if len(folded) > limits.AccountNameBytes {
+		// Folding expands some characters, and the result must fit the column. No name contains a slash.
+		return fmt.Sprintf("/%x", sha256.Sum256([]byte(folded)))
+	}
+	return folded
+}
 
 // AccountRevisions returns the revision of every account. An account that is being removed has revision 0.
 func (s *Store) AccountRevisions(ctx context.Context) (map[string]uint64, error) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // ArmoryAccount is an account in kubesvc_accounts, the Armory Scale Agent's table. Fairlead never writes to a kubesvc_
@@ -193,23 +195,26 @@ func (s *Store) ActiveArmoryTables(ctx context.Context) ([]string, error) {
 	return s.queryActiveArmoryTables(ctx)
 }
 
-// CachedAccounts returns the sorted names of the accounts that have rows in a cache table, whether Fairlead or
-// Clouddriver wrote them.
-func (s *Store) CachedAccounts(ctx context.Context, table string) ([]string, error) {
-	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
-		` WHERE agent LIKE '%/Kubernetes%'`))
-	if IsNoTable(err) {
-		return nil, nil
-	}
+// CachedAccounts returns the sorted names of the Kubernetes accounts that have rows in the applications table, whether
+// Fairlead or Clouddriver wrote them. clustersTable identifies the accounts whose names were shortened.
+func (s *Store) CachedAccounts(ctx context.Context, table, clustersTable string) ([]string, error) {
+	agents, err := s.CachingAgents(ctx, table, false)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list accounts in %s: %w", table, err)
+		return nil, err
 	}
 	var names []string
 	for _, agent := range agents {
-		if name, _, _ := strings.Cut(agent, "/"); !slices.Contains(names, name) {
+		if !strings.Contains(agent, "/Kubernetes") && !cats.MayBeShortened(agent) {
+			continue
+		}
+		name, err := s.AccountOfCachingAgent(ctx, clustersTable, agent, false)
+		if err != nil {
+			return nil, err
+		}
+		if name != "" {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	return names, nil
+	return slices.Compact(names), nil
 }

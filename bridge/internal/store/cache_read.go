@@ -200,15 +200,16 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 // RowsOfAccount lists up to limit rows of the account in a table, under any caching agent name. It sets only Row.ID and
 // Row.CachingAgent.
 func (s *Store) RowsOfAccount(ctx context.Context, table, account string, limit int) ([]Row, error) {
-	prefix := likePrefix(account + "/")
-	rows, err := s.db.QueryContext(ctx, accountRowsStmt.render(table, "", 0), prefix, prefix, limit)
+	selector := newAccountSelector(table, account, "")
+	rows, err := s.queryAccount(ctx, accountRowsStmt, table, selector, limit, selector.pattern, selector.pattern)
 	return collectRows(table, account, rows, err)
 }
 
 // RowsOfOtherCachingAgents is like RowsOfAccount, but excludes the rows whose agent column equals agent.
 func (s *Store) RowsOfOtherCachingAgents(ctx context.Context, table, account, agent string, limit int) ([]Row, error) {
-	prefix := likePrefix(account + "/")
-	rows, err := s.db.QueryContext(ctx, otherAgentRowsStmt.render(table, "", 0), prefix, agent, prefix, limit)
+	selector := newAccountSelector(table, account, "")
+	rows, err := s.queryAccount(ctx, otherAgentRowsStmt, table, selector, limit, selector.pattern, agent,
+		selector.pattern)
 	return collectRows(table, account, rows, err)
 }
 
@@ -234,16 +235,17 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 // LinksOfAccount lists up to limit of the account's links to relType in a table, under any caching agent name. It sets
 // only Link.UUID and Link.ID.
 func (s *Store) LinksOfAccount(ctx context.Context, table, relType, account string, limit int) ([]Link, error) {
-	prefix := likePrefix(relType + ":" + account + "/")
-	rows, err := s.db.QueryContext(ctx, accountLinksStmt.render(table, "", 0), prefix, prefix, limit)
+	selector := newAccountSelector(table, account, relType)
+	rows, err := s.queryAccount(ctx, accountLinksStmt, table, selector, limit, selector.pattern, selector.pattern)
 	return collectLinks(table, account, rows, err)
 }
 
 // LinksOfOtherCachingAgents is like LinksOfAccount, but excludes the links whose rel_agent column equals relAgent.
 func (s *Store) LinksOfOtherCachingAgents(ctx context.Context, table, relType, account, relAgent string,
 	limit int) ([]Link, error) {
-	prefix := likePrefix(relType + ":" + account + "/")
-	rows, err := s.db.QueryContext(ctx, otherAgentLinksStmt.render(table, "", 0), prefix, relAgent, prefix, limit)
+	selector := newAccountSelector(table, account, relType)
+	rows, err := s.queryAccount(ctx, otherAgentLinksStmt, table, selector, limit, selector.pattern, relAgent,
+		selector.pattern)
 	return collectLinks(table, account, rows, err)
 }
 
@@ -300,12 +302,13 @@ func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Table
 		if i > 0 {
 			text.WriteString(" UNION ALL ")
 		}
-		column, prefix := "agent", likePrefix(account+"/")
+		column, selector := "agent", newAccountSelector(p.Table, account, p.RelType)
 		if p.RelType != "" {
-			column, prefix = "rel_agent", likePrefix(p.RelType+":"+account+"/")
+			column = "rel_agent"
 		}
-		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s LIKE ? AND CAST(%s AS BINARY) LIKE CAST(? AS BINARY) LIMIT 1)", i, quoteIdentifier(p.Table), column, column)
-		args = append(args, prefix, prefix)
+		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s LIKE ? AND CAST(%[3]s AS BINARY) LIKE CAST(? AS BINARY)%s LIMIT 1)",
+			i, quoteIdentifier(p.Table), column, selector.condition)
+		args = append(append(args, selector.pattern, selector.pattern), selector.args...)
 	}
 	rows, err := s.db.QueryContext(ctx, text.String(), args...)
 	if err != nil {

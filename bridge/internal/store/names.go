@@ -14,13 +14,15 @@ func (s *Store) FindAccountName(ctx context.Context, name string) (string, error
 	folded := FoldAccountName(name)
 	return s.findExistingName(ctx, name, `SELECT name FROM fairlead_account WHERE folded = ? AND NOT removing
  UNION ALL SELECT name FROM fairlead_dynamic WHERE folded = ?
- UNION ALL SELECT account FROM fairlead_release WHERE LOWER(account) = ? LIMIT 1`, folded, folded, folded)
+ UNION ALL SELECT account FROM fairlead_release WHERE account COLLATE utf8mb4_unicode_ci = ? LIMIT 1`,
+		folded, folded, name)
 }
 
 // FindGroupName returns the name of the stored group that matches name, ignoring case, or "" if there is none. It scans
 // fairlead_group, which has at most 200 rows.
 func (s *Store) FindGroupName(ctx context.Context, name string) (string, error) {
-	return s.findExistingName(ctx, name, `SELECT name FROM fairlead_group WHERE LOWER(name) = ? LIMIT 1`, FoldAccountName(name))
+	return s.findExistingName(ctx, name,
+		`SELECT name FROM fairlead_group WHERE name COLLATE utf8mb4_unicode_ci = ? LIMIT 1`, name)
 }
 
 func (s *Store) findExistingName(ctx context.Context, name, query string, args ...any) (owner string, err error) {

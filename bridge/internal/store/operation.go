@@ -62,14 +62,14 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 		n := min(len(list), maxStatementRows)
 		args := make([]any, 0, 22*n)
 		for _, o := range list[:n] {
-			args = append(args, o.ID, truncate.Text(o.Account, 90), truncate.Text(o.Verb, 32), truncate.Text(o.Target,
+			args = append(args, o.ID, truncate.Text(o.Account, 255), truncate.Text(o.Verb, 32), truncate.Text(o.Target,
 				512), o.Mutation,
 				truncate.Text(o.User, 255), TruncateExecutionHeader(o.Execution), truncate.Text(o.Bridge, 190),
 				truncate.Text(o.Agent, 255), o.Age.Milliseconds(), toMilliseconds(o.Waited), toMilliseconds(o.Begun),
 				toMilliseconds(o.Ended), toMilliseconds(o.Duration),
 				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Text(o.Reason, 1024), o.Digest,
 				o.SecretFree, truncate.Text(o.AgentName, 255), truncate.Text(o.Application, 255),
-				truncate.Text(o.Group, 90))
+				truncate.Text(o.Group, 255))
 		}
 		if _, err := s.db.ExecContext(ctx, statement{text: `INSERT INTO {table}
  (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, begun_ms, ended_ms, duration_ms, server_ms, outcome, reason, digest,

@@ -30,7 +30,9 @@ func (s *Store) LogicalIDs(ctx context.Context, filter LogicalIDFilter) ([]strin
 		text, args = text+" AND id LIKE ?", append(args, likePrefix(filter.Prefix)+likePrefix(filter.Substring))
 	}
 	if filter.Account != "" {
-		text, args = text+" AND agent LIKE ?", append(args, likePrefix(filter.Account+"/"))
+		selector := newAccountSelector(filter.Table, filter.Account, "")
+		text, args = text+" AND agent LIKE ?"+selector.condition, append(append(args, selector.pattern),
+			selector.args...)
 	}
 	if filter.AfterID != "" {
 		text, args = text+" AND id > ?", append(args, filter.AfterID)

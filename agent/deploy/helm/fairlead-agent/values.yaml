@@ -34,6 +34,7 @@ accounts: []
 #   serviceAccount: true
 
 # Secret with kubeconfigs for other clusters, with one key for each account that has no other credentials.
+# If an account name is not a valid Secret key, set the account's kubeconfigFile to /kubeconfigfiles/KEY.
 # Running agents reload the Secret when it changes.
 kubeconfigSecret: ""
 # Alternative to kubeconfigSecret: a map from account name to the Secret and key that contain its kubeconfig.

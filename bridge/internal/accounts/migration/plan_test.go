@@ -132,8 +132,8 @@ func TestPlan_Verdicts(t *testing.T) {
 			o.Status = "DELETE_FAILED"
 		})), Blocked, "", "deleting the account"},
 		{"an invalid name", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
-			o.Name = "team a"
-		})), Blocked, "", "must start with|under a different name"},
+			o.Name = "team/a"
+		})), Blocked, "", "must not contain|under a different name"},
 		{"no definition", newPlanInput(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},

@@ -43,6 +43,8 @@ type Options struct {
 	AllowedServers []string
 	// ApplicationsTable is Clouddriver's application table, which is used to find the accounts that Clouddriver polls.
 	ApplicationsTable string
+	// ClustersTable is Clouddriver's cluster table, which identifies the polled accounts that have long names.
+	ClustersTable string
 	// OriginOf returns the origin (see scan.ListedAccount) of an account that Clouddriver also stores and that a scan
 	// selects. It returns "" for any other account.
 	OriginOf func(ctx context.Context, account string) (origin string, err error)
@@ -121,7 +123,8 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 			return f, err
 		}
 	}
-	if f.CachedAccounts, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable); err != nil {
+	if f.CachedAccounts, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable,
+		s.opts.ClustersTable); err != nil {
 		return f, err
 	}
 	records, err := s.opts.Store.ActiveWaveAccounts(ctx)

@@ -24,10 +24,9 @@ import (
 const (
 	// maxFreezeDuration limits how long a freeze can last, so that an end time with a mistyped year is rejected.
 	maxFreezeDuration = 366 * 24 * time.Hour
-	// maxPatternLength matches the maximum length of an account name. maxReasonLength keeps the reason short enough for
-	// the page that Spinnaker shows for a failed stage.
-	maxPatternLength, maxReasonLength = 90, 500
-	maxPatterns                       = 100
+	// maxReasonLength keeps the reason short enough for the page that Spinnaker shows for a failed stage.
+	maxReasonLength = 500
+	maxPatterns     = 100
 )
 
 // FreezeStore stores the freezes that block changes to accounts.
@@ -175,11 +174,6 @@ func validatePatterns(patterns []string) error {
 	if len(patterns) > maxPatterns {
 		return fmt.Errorf("too many patterns (%d, limit %d); use * as a wildcard", len(patterns),
 			maxPatterns)
-	}
-	for _, pattern := range patterns {
-		if len(pattern) > maxPatternLength {
-			return fmt.Errorf("accounts: pattern %q is longer than %d characters", pattern, maxPatternLength)
-		}
 	}
 	return nil
 }

@@ -38,8 +38,8 @@ func TestFreezeAccounts_ValidatesAndRecordsActor(t *testing.T) {
 	a, many := []string{"a"}, strings.Fields(strings.Repeat("a ", 101))
 	for want, r := range map[string]*adminv1.FreezeAccountsRequest{
 		"at least one pattern is required":                          {Until: soon, Reason: "r"},
-		`pattern "prod *" may contain only`:                         {Patterns: []string{"prod *"}, Until: soon, Reason: "r"},
-		"is longer than 90 characters":                              {Patterns: []string{strings.Repeat("a", 91)}, Until: soon, Reason: "r"},
+		`pattern "prod/*" must not contain`:                         {Patterns: []string{"prod/*"}, Until: soon, Reason: "r"},
+		"254 bytes, maximum 253":                                    {Patterns: []string{strings.Repeat("a", 254)}, Until: soon, Reason: "r"},
 		"too many patterns (101, limit 100)":                        {Patterns: many, Until: soon, Reason: "r"},
 		"reason is required":                                        {Patterns: a, Until: soon, Reason: " \n"},
 		"reason must be a single line":                              {Patterns: a, Until: soon, Reason: "x\x1b[31m\ny"},

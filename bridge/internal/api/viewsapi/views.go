@@ -46,6 +46,7 @@ const podKind cats.Type = "pod"
 type CacheReader interface {
 	LogicalIDs(ctx context.Context, rows store.LogicalIDFilter) ([]string, error)
 	CachingAgentsByID(ctx context.Context, table string, ids []string) (map[string][]string, error)
+	AccountOfCachingAgent(ctx context.Context, table, agent string, links bool) (string, error)
 	LinkedIDs(ctx context.Context, table string, ids []string, relType, prefix string, limit int) ([]string, error)
 	RowBodies(ctx context.Context, table string, ids []string) ([]store.RowBody, error)
 }
@@ -97,29 +98,41 @@ func (v *ApplicationsHandler) ListApplications(ctx context.Context,
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
+	accountsByAgent := map[string]string{}
 	for _, id := range ids {
 		_, key, err := cats.ParseID(id)
 		if err != nil {
 			continue // The row belongs to another provider.
 		}
-		response.Applications = append(response.Applications, &adminv1.Application{
-			Name:     key.Name,
-			Accounts: accountsFromCachingAgents(writers[id]),
-		})
+		accounts, err := v.findAccounts(ctx, writers[id], accountsByAgent)
+		if err != nil {
+			return nil, respond.Unavailable(err)
+		}
+		response.Applications = append(response.Applications, &adminv1.Application{Name: key.Name, Accounts: accounts})
 	}
 	return connect.NewResponse(response), nil
 }
 
-// accountsFromCachingAgents extracts the account names from the names of Clouddriver's caching agents, and sorts them.
-// For example, "prod/KubernetesCoreCachingAgent[1/1]" yields "prod".
-func accountsFromCachingAgents(agents []string) (accounts []string) {
+// findAccounts returns the sorted accounts of Clouddriver's caching agents. For example,
+// "prod/KubernetesCoreCachingAgent[1/1]" yields "prod". A shortened name requires a query, so the results are kept in
+// accountsByAgent.
+func (v *ApplicationsHandler) findAccounts(ctx context.Context, agents []string,
+	accountsByAgent map[string]string) (accounts []string, err error) {
 	for _, agent := range agents {
-		if account, _, ok := strings.Cut(agent, "/"); ok {
+		account, known := accountsByAgent[agent]
+		if !known {
+			account, err = v.Cache.AccountOfCachingAgent(ctx, v.tableName(cats.Clusters, false), agent, false)
+			if err != nil {
+				return nil, err
+			}
+			accountsByAgent[agent] = account
+		}
+		if account != "" {
 			accounts = append(accounts, account)
 		}
 	}
 	slices.Sort(accounts)
-	return slices.Compact(accounts)
+	return slices.Compact(accounts), nil
 }
 
 // GetApplication returns the cached resources of an application.
@@ -133,7 +146,7 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 	for _, kind := range listedKinds {
 		prefix := "kubernetes.v2:infrastructure:" + string(kind) + ":"
 		if r.Msg.GetAccount() != "" {
-			prefix += r.Msg.GetAccount() + ":"
+			prefix += cats.IDPart(r.Msg.GetAccount()) + ":"
 		}
 		remaining := maxResources - len(response.Objects)
 		owners := []cats.Type{cats.Applications}

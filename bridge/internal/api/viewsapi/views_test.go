@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -92,6 +93,18 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront", Account: "prod"}))
 	if err != nil || len(filtered.Msg.GetObjects()) != 4 {
 		t.Errorf("filtered by account: %v %v", filtered, err)
+	}
+	// Clouddriver replaces the colon in IDs, and cuts off the name in the agent column.
+	long := "eks:" + strings.Repeat("n", 120)
+	d.SeedCache(t, long+"-a", appManifests("shipping")...)
+	d.SeedCache(t, long+"-b", appManifests("returns")...)
+	if got, want := list(&adminv1.ListApplicationsRequest{Account: long + "-a"}), "shipping["+long+"-a] "; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	filtered, err = v.GetApplication(t.Context(),
+		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "shipping", Account: long + "-a"}))
+	if err != nil || len(filtered.Msg.GetObjects()) != 4 {
+		t.Errorf("filtered by an account with a colon: %v %v", filtered, err)
 	}
 	canceledCtx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/accountname"
 )
 
 // This file converts the Helm values that configure accounts and their credentials.
-
-var accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 func (m *converter) convertAccounts() {
 	secrets, comments := m.convertKubeconfigs()
@@ -34,7 +33,7 @@ func (m *converter) convertAccounts() {
 			continue
 		}
 		name := stringValue(account["name"])
-		if !accountNamePattern.MatchString(name) || seen[name] {
+		if accountname.Validate(name) != nil || seen[name] {
 			comments = append(comments, m.addTODO("accounts", fmt.Sprintf(
 				"config.kubernetes.accounts[%d] was omitted because its name %q is empty, duplicated, or invalid", i, sanitizeForComment(name))))
 			continue
@@ -62,7 +61,7 @@ func (m *converter) convertKubeconfigs() (secrets map[string]any, comments []str
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		from, _ := source[name].(map[string]any)
 		secret, file := stringValue(from["secret"]), stringValue(from["file"])
-		if secret == "" || !accountNamePattern.MatchString(name) {
+		if secret == "" || accountname.Validate(name) != nil {
 			comments = append(comments, m.addTODO("kubeconfigs", fmt.Sprintf(
 				"kubeconfigs.%s was omitted because it has no secret or its account name is invalid", sanitizeForComment(name))))
 			continue

@@ -4,8 +4,8 @@
 // Invariants:
 //   - The token is created after all validation, so invalid input leaves nothing behind.
 //   - The token appears only in a Secret or a file, never in a command argument.
-//   - Labels and roles are free text. They appear only as quoted, single-line YAML strings. Every other value is
-//     validated to have no meaning in a shell.
+//   - Labels and roles are free text. They appear only as quoted, single-line YAML strings. The account name
+//     is quoted wherever it appears. Every other value is validated to have no meaning in a shell.
 //   - Installing an agent never replaces the agent of another account.
 package join
 
@@ -22,6 +22,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/labels"
 	"github.com/fairlead/fairlead/internal/release"
 )
@@ -78,17 +79,14 @@ func newFieldError(field, format string, args ...any) error {
 	return &FieldError{Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-var (
-	accountPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	addressPattern = regexp.MustCompile(`^[A-Za-z0-9._:\[\]-]+$`)
-)
+var addressPattern = regexp.MustCompile(`^[A-Za-z0-9._:\[\]-]+$`)
 
 // Validate checks the values without contacting the bridge. It returns a *FieldError.
 func (a *Agent) Validate() error {
+	if err := accountname.Validate(a.Account); err != nil {
+		return newFieldError("account", "invalid account name: %v", err)
+	}
 	switch {
-	case !accountPattern.MatchString(a.Account):
-		return newFieldError("account", "invalid account name %q: must start with a letter or digit and contain "+
-			"at most 63 letters, digits, '.', '_' and '-'", a.Account)
 	case len(validation.IsDNS1123Label(a.Namespace)) > 0:
 		return newFieldError("namespace", "invalid namespace %q: must be at most 63 lowercase letters, digits or '-', "+
 			"and start and end with a letter or digit", a.Namespace)

@@ -73,9 +73,9 @@ func TestPrepare_RejectsInvalidValues(t *testing.T) {
 	for field, changes := range map[string][]func(*join.Agent){
 		"account": {
 			func(a *join.Agent) { a.Account = "" },
-			func(a *join.Agent) { a.Account = "$(id)" },
-			func(a *join.Agent) { a.Account = "-x" },
-			func(a *join.Agent) { a.Account = strings.Repeat("a", 64) },
+			func(a *join.Agent) { a.Account = "a\nb" },
+			func(a *join.Agent) { a.Account = "prod-*" },
+			func(a *join.Agent) { a.Account = strings.Repeat("a", 254) },
 		},
 		"namespace": {func(a *join.Agent) { a.Namespace = "a;b" }},
 		"rbac":      {func(a *join.Agent) { a.RBACLevel = "root" }},

@@ -3,6 +3,7 @@ package join
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -14,6 +15,9 @@ const defaultAgentName = "fairlead-agent"
 // maxSuffixLength limits the account-specific part of an agent's name. It keeps pod names, including the suffixes that
 // Kubernetes adds, within the 63 characters of a host name.
 const maxSuffixLength = 31
+
+// nonLabelCharacterPattern matches each character that a DNS label cannot contain.
+var nonLabelCharacterPattern = regexp.MustCompile(`[^a-z0-9-]`)
 
 // These labels select the resources of one agent. The namespace label is needed because ClusterRoles are not
 // namespaced, and agents in two namespaces can have the same name. app.kubernetes.io/instance is not used, because Helm
@@ -53,7 +57,7 @@ func (p *Plan) accountResourceNames() resourceNames {
 	suffix := p.Account
 	if len(suffix) > maxSuffixLength || len(validation.IsDNS1123Label(suffix)) > 0 {
 		hash := sha256.Sum256([]byte(p.Account))
-		suffix = strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(suffix))
+		suffix = nonLabelCharacterPattern.ReplaceAllString(strings.ToLower(suffix), "-")
 		suffix = fmt.Sprintf("%.*s-%x", maxSuffixLength-9, suffix, hash[:4])
 	}
 	agent := defaultAgentName + "-" + suffix

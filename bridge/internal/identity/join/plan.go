@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -113,7 +115,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 		return "", err
 	}
 	for _, account := range accounts.Msg.GetAccounts() {
-		if strings.EqualFold(account.GetName(), name) {
+		if cats.SameID(account.GetName(), name) {
 			return fmt.Sprintf("account %q already exists. For another cluster, choose another name. "+
 				"In the same cluster, this replaces the account's labels and permissions; use the same install "+
 				"method and namespace as before, and then revoke the previous token", account.GetName()), nil
@@ -127,7 +129,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 		return "", err
 	}
 	for _, group := range groups.Msg.GetGroups() {
-		if strings.EqualFold(group.GetName(), name) {
+		if cats.SameID(group.GetName(), name) {
 			return fmt.Sprintf("group %q already exists. An account with the same name disables the group and "+
 				"receives its deployments; choose another name", group.GetName()), nil
 		}
@@ -145,7 +147,7 @@ func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceCli
 	created, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
 		Accounts:    []string{p.Account},
 		TtlSeconds:  uint64(p.TokenTTL / time.Second),
-		Description: "agent join " + p.Account,
+		Description: truncate.Bytes("agent join "+p.Account, limits.AccountNameBytes),
 	}))
 	if err != nil {
 		return nil, err

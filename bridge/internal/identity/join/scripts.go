@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/fairlead/fairlead/internal/release"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // Script is a self-contained POSIX shell script that installs the agent with one tool.
@@ -34,16 +36,26 @@ func (in *Installation) renderScripts() ([]Script, error) {
 // the namespace serves any other account. They run in a subshell, so that "set -e" and "exit" do not close the terminal
 // that the script is pasted into.
 func (p *Plan) withOverwriteGuard(commands string) string {
+	// The script prints each account name as the configuration spells it, without a trailing comment. The name can be
+	// plain, double-quoted or single-quoted, and contains no comma.
+	const printNames = `s/ +#[^"']*$//; s/ +$//; s/^ {0,4}(- [{]?)?name: ([^,]*).*/\2/p`
+	spellings := []string{shell.Quote(p.Account), shell.Quote(strconv.Quote(p.Account)),
+		shell.Quote("'" + strings.ReplaceAll(p.Account, "'", "''") + "'")}
+	if strings.ContainsAny(p.Account[:1], `"'`) {
+		spellings = spellings[1:] // Without further quotes, this would be the spelling of another name.
+	}
+	message := fmt.Sprintf("error: the agent in namespace %s serves other accounts; join %s in another namespace",
+		p.Namespace, p.Account)
 	return fmt.Sprintf(`(
 set -e
-config=$(kubectl -n %[1]s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
-accounts=$(printf '%%s\n' "$config" | sed -nE 's/^ {0,4}(- [{]?)?name: "?([^", ]*).*/\2/p')
-if [ -n "$config" ] && [ "$accounts" != %[2]s ]; then
-  echo 'error: the agent in namespace %[1]s serves other accounts; join %[2]s in another namespace' >&2
-  exit 1
-fi
-%[3]s)
-`, p.Namespace, p.Account, commands)
+config=$(kubectl -n %s get configmap fairlead-agent --ignore-not-found -o jsonpath='{.data.*}')
+accounts=$(printf '%%s\n' "$config" | sed -nE %s)
+case ${config:+"name: $accounts"} in
+  '' | "name: "%s) ;;
+  *) echo %s >&2; exit 1 ;;
+esac
+%s)
+`, p.Namespace, shell.Quote(printNames), strings.Join(spellings, ` | "name: "`), shell.Quote(message), commands)
 }
 
 // withStdin returns a shell command that reads text from a here-document. Unlike a command argument, the text is not
@@ -87,7 +99,8 @@ func (in *Installation) helmScript(n resourceNames) string {
 		lines = append(lines, "--set openshift=true")
 	}
 	lines = append(lines, "--set token.secretName="+n.secretName(),
-		"--set-string 'accounts[0].name="+in.Account+"' --set 'accounts[0].serviceAccount=true'")
+		// Helm reads a value that starts with a brace as a list.
+		"--set-string "+shell.Quote("accounts[0].name="+strings.ReplaceAll(in.Account, "{", `\{`))+" --set 'accounts[0].serviceAccount=true'")
 	command := strings.Join(lines, " \\\n  ")
 	if settings := in.renderAccountSettings("    "); settings != "" {
 		command = withStdin(command+" -f -", "accounts:\n  - "+strings.TrimLeft(settings, " "))

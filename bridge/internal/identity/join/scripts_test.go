@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
@@ -100,6 +101,9 @@ func TestScripts_StopIfAgentServesOtherAccounts(t *testing.T) {
 		header + "    - {name: \"prod-eu\", serviceAccount: true}\n":                     false,
 		header + "  - labels:\n      name: other\n    name: prod-eu\n":                   false,
 		header + "    - {name: \"prod-eu-2\", serviceAccount: true}\n":                   true,
+		header + "  - name: prod-eu # Europe\n":                                          false,
+		header + "  - name: \"prod-eu west\"\n":                                          true,
+		header + "  - name: prod-eu west\n":                                              true,
 		header + "  - name: prod-eu\n  - name: prod-us\n":                                true,
 		`{"kubernetes": {"accounts": [{"name": "prod-us"}]}}`:                            true,
 	} {
@@ -109,6 +113,33 @@ func TestScripts_StopIfAgentServesOtherAccounts(t *testing.T) {
 				strings.Contains(output, "serves other accounts") != stops {
 				t.Errorf("%s with\n%s\ngot %v: %s; want the script to stop: %t", script.Name, config, err, output, stops)
 			}
+		}
+	}
+}
+
+func TestScripts_KeepAccountNameAsText(t *testing.T) {
+	const name = `{it's "$(echo injected)" #1: é}`
+	a := newAgent()
+	a.Account = name
+	installation := newFakeBridge().enroll(t, a)
+	all, _ := parseResources(t, installation.Manifest)
+	if problems := validation.IsDNS1123Label(all["Deployment"].GetName()); len(problems) > 0 {
+		t.Errorf("Deployment %q: %v", all["Deployment"].GetName(), problems)
+	}
+	ownConfig, _ := nestedField(t, all["ConfigMap"], "data", "fairlead-agent.yml").(string)
+	for _, script := range installation.Scripts {
+		// Helm renders the name in single quotes.
+		for _, config := range []string{"", ownConfig, `  - name: '{it''s "$(echo injected)" #1: é}'`} {
+			read, output, err := runScript(t, script, config)
+			if err != nil || output != "" {
+				t.Fatalf("%s with %q: %v: %s", script.Name, config, err, output)
+			}
+			if script.Name == "Helm" && !strings.Contains(read("arguments"), `accounts[0].name=\`+name+" --set") {
+				t.Errorf("Helm's arguments: %s", read("arguments"))
+			}
+		}
+		if _, output, err := runScript(t, script, "  - name: other"); err == nil || !strings.Contains(output, name) {
+			t.Errorf("%s with another account: %v: %s", script.Name, err, output)
 		}
 	}
 }

@@ -2,9 +2,9 @@ package group
 
 import (
 	"context"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // NameIndex looks up group names for the account registry. It is separate from Groups, because the account registry is
@@ -19,7 +19,7 @@ type NameIndex struct {
 // database, so it also finds a group that another bridge has just created.
 func (n NameIndex) FindGroupName(ctx context.Context, name string) (string, error) {
 	for _, spec := range n.ConfiguredSpecs() {
-		if strings.EqualFold(spec.Name, name) {
+		if cats.SameID(spec.Name, name) {
 			return spec.Name, nil
 		}
 	}

@@ -209,7 +209,8 @@ func sanitizeFamily(f *dto.MetricFamily) bool {
 		for _, l := range m.GetLabel() {
 			// Reject an "agent" label, because the bridge adds a label with that name. Also reject invalid label
 			// values.
-			if l.GetName() == agentLabel || len(l.GetValue()) > maxLabelBytes || !utf8.ValidString(l.GetValue()) {
+			if l.GetName() == agentLabel || len(l.GetValue()) > limits.AccountNameBytes ||
+				!utf8.ValidString(l.GetValue()) {
 				return false
 			}
 			fmt.Fprintf(&key, "%q=%q,", l.GetName(), l.GetValue())

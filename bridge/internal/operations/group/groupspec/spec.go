@@ -13,10 +13,11 @@ package groupspec
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 const (
@@ -25,8 +26,6 @@ const (
 	// waits for the last wave.
 	defaultLastWaveTimeout = 30 * time.Minute
 )
-
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
 // Spec describes a group: a Clouddriver account that deploys to many member accounts.
 type Spec struct {
@@ -120,11 +119,11 @@ func (s *Spec) MarkSet(key string) {
 // with the invalid key. The syntax of account patterns is not checked here, because package config validates all
 // patterns in one place.
 func (s *Spec) Validate(others []Spec) (problems []error) {
-	if !namePattern.MatchString(s.Name) {
+	if err := accountname.Validate(s.Name); err != nil {
 		problems = append(problems,
-			fmt.Errorf("name: %q is not a valid account name; use the name that pipelines will deploy to", s.Name))
+			fmt.Errorf("name: %w; use the account name that pipelines will deploy to", err))
 	}
-	if slices.ContainsFunc(others, func(other Spec) bool { return strings.EqualFold(other.Name, s.Name) }) {
+	if slices.ContainsFunc(others, func(other Spec) bool { return cats.SameID(other.Name, s.Name) }) {
 		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
 	}
 	return problems

@@ -17,6 +17,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
@@ -153,6 +154,14 @@ class TaskHoldsTest {
       Task task = remoteTask("OPERATION", line);
       runAtRead(2, task::complete);
       assertTrue(readsAsCompleted(task), line);
+    }
+  }
+
+  @Test
+  void readsAccountNamesWithSpacesFromTheTaskLog() {
+    for (String line : List.of("Beginning deployment of manifests in account Prod EU Inc. ...",
+        "Starting scale operation in account Prod EU Inc....")) {
+      assertEquals(Set.of("Prod EU Inc."), Clouddriver.accountsInLog(remoteTask("OPERATION", line)), line);
     }
   }
 
