@@ -24,7 +24,7 @@ func validateCredentials(a config.Account, settings *config.Config) (notes []str
 	}
 	policy := credentials.Policy{AllowedExecPlugins: settings.Kubernetes.ExecPlugins, Cloud: cloud.New(nil)}
 	access, err := credentials.Load(context.Background(), credentials.Location{KubeconfigFile: a.KubeconfigFile,
-		Context: a.Context, Insecure: a.Insecure}, credentials.Options{Policy: policy})
+		Context: a.Context, Server: a.Server, Insecure: a.Insecure}, credentials.Options{Policy: policy})
 	if err != nil {
 		return nil, err
 	}

@@ -230,6 +230,6 @@ func (c *Cluster) UpdateCredentials(access *credentials.ClusterAccess) error {
 func loadAccess(account config.Account) (*credentials.ClusterAccess, error) {
 	return credentials.Load(context.Background(), credentials.Location{InCluster: account.ServiceAccount,
 		KubeconfigFile: account.KubeconfigFile, Context: account.Context,
-		Insecure: account.Insecure},
+		Server: account.Server, Insecure: account.Insecure},
 		credentials.Options{})
 }

@@ -29,6 +29,8 @@ type Account struct {
 	Revision   uint64 `yaml:"-"`
 	// Context is the kubeconfig context. The default is the current context.
 	Context string
+	// Server is the API server address that the kubeconfig must have. If it is empty, any address is accepted.
+	Server string
 	// Insecure disables verification of the API server's certificate.
 	Insecure bool
 	// NoProxy makes requests to this account's API server ignore HTTPS_PROXY.

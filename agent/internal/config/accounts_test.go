@@ -89,12 +89,16 @@ func TestAccounts_NotesKeysOfOtherReleases(t *testing.T) {
 	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - {name: old-halyard, cluster: c, user: u, skin: v2, kubectlPath: /usr/local/bin/kubectl, serviceAccount: true}
-  - {name: next-clouddriver, server: "", streamingCaching: {enabled: false}, oAuthTokenCommand: [], serviceAccount: true}
+  - {name: next-clouddriver, streamingCaching: {enabled: true}, oAuthTokenCommand: [], serviceAccount: true,
+     server: "https://api"}
 `)
 	if len(c.Refused) > 0 || len(c.Accounts) != 2 {
 		t.Fatal(c.Refused)
 	}
-	for _, key := range []string{"cluster", "user", "skin", "kubectlPath", "server", "streamingCaching",
+	if !slices.ContainsFunc(c.Accounts, func(a Account) bool { return a.Server == "https://api" }) {
+		t.Error("no account has the server")
+	}
+	for _, key := range []string{"cluster", "user", "skin", "kubectlPath", "streamingCaching",
 		"oAuthTokenCommand"} {
 		if !slices.ContainsFunc(c.Notes, func(n Note) bool {
 			return n.Key == "kubernetes.accounts[]."+key && strings.HasPrefix(n.Text, "obsolete: ")

@@ -55,6 +55,7 @@ func accountKeyDocs() map[string]keyDoc {
 	return map[string]keyDoc{
 		"name":                              {"", "Account name in Spinnaker. Required."},
 		"kubeconfigFile":                    {"", "Path to the cluster's kubeconfig, or a [secret reference](credentials.md)."},
+		"server":                            {"", "If set, the kubeconfig must have this API server address. Ignored with `serviceAccount`."},
 		"kubeconfigContents":                {"", "Alternative setting for a secret reference to the kubeconfig. An inline kubeconfig is rejected."},
 		"serviceAccount":                    {"`false`", "Use the agent's service account to access the cluster that the agent runs in, instead of a kubeconfig."},
 		"context":                           {"the current context", "Kubeconfig context to use."},

@@ -383,3 +383,14 @@ func TestRefresher_KeepsLastGoodAccessOnError(t *testing.T) {
 		t.Error(a.RESTConfig.BearerToken)
 	}
 }
+
+func TestLoad_RejectsAKubeconfigForAnotherServer(t *testing.T) {
+	file := writeFile(t, t.TempDir(), "kubeconfig", newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"}))
+	if _, err := Load(t.Context(), Location{KubeconfigFile: file, Server: "https://api:443/"}, Options{}); err != nil {
+		t.Errorf("the same server: %v", err)
+	}
+	_, err := Load(t.Context(), Location{KubeconfigFile: file, Server: "https://other"}, Options{})
+	if err == nil || !strings.Contains(err.Error(), "server: differs from the server in the kubeconfig") {
+		t.Errorf("another server: got %v", err)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
+	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
 // Location specifies where an account's credentials come from. Exactly one of InCluster, KubeconfigFile,
@@ -30,6 +31,8 @@ type Location struct {
 	InlineKubeconfig []byte
 	// Context is the kubeconfig context. The default is the current context.
 	Context string
+	// Server is the API server address that the kubeconfig must have. If it is empty, any address is accepted.
+	Server string
 	// Insecure disables verification of the API server's certificate, regardless of the kubeconfig.
 	Insecure bool
 }
@@ -96,6 +99,9 @@ func (s *sourceReader) read(ctx context.Context) (*ClusterAccess, error) {
 		}
 	}
 	access, files, err := s.load(ctx)
+	if err == nil && !s.location.InCluster {
+		err = kubeconfigs.CheckServer(s.location.Server, access.RESTConfig.Host)
+	}
 	if err != nil || !slices.Equal(files, s.watchedFiles) {
 		// Clear the fingerprint, so that the next call reads the files even if their metadata is unchanged.
 		fingerprint = ""

@@ -44,7 +44,7 @@ type managedAccount struct {
 func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	spec := credentials.Location{InCluster: account.ServiceAccount, KubeconfigFile: account.KubeconfigFile,
 		KubeconfigSecret: account.KubeconfigSecret, InlineKubeconfig: account.Kubeconfig, Context: account.Context,
-		Insecure: account.Insecure}
+		Server: account.Server, Insecure: account.Insecure}
 	level := &accountLogLevel{}
 	log := level.wrap(f.log)
 	m := &managedAccount{config: account, logLevel: level, log: log}

@@ -15,6 +15,7 @@ func sameCredentialSource(a, b config.Account) bool {
 			KubeconfigSecret: a.KubeconfigSecret,
 			Kubeconfig:       a.Kubeconfig,
 			Context:          a.Context,
+			Server:           a.Server,
 			Insecure:         a.Insecure,
 			NoProxy:          a.NoProxy,
 		}

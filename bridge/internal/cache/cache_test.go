@@ -199,6 +199,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"reports invalid bodies and stores the rest":                       testInvalidBodies,
 		"names that collide under the collation":                           testCollationCollisions,
 		"a snapshot is compared, listed and swept":                         testSnapshotResync,
+		"leftovers of streaming are swept and removed":                     testStreamingLeftovers,
 		"leftovers of polling are swept on request":                        testSweepLeftovers,
 		"tells accounts apart whose caching agent names are shortened":     testShortenedAgentNames,
 		"stores links to kinds with long names":                            testLinksToLongKinds,

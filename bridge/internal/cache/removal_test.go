@@ -218,3 +218,46 @@ func testAttachDuringRemoval(t *testing.T, _ *storetest.Server, d *storetest.DB)
 		t.Error("the removal deleted what a later session wrote")
 	}
 }
+
+// testStreamingLeftovers covers an account that Clouddriver cached with watches. Its rows are all under one caching
+// agent, which Fairlead never uses.
+func testStreamingLeftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
+	fence := store.Fence{Account: "a", HolderInstance: "instance", Epoch: b.attach("a")}
+	replicaSet := newKey("replicaSet", "web", "r")
+	b.mustWrite("a", fence.Epoch, putRowChange("a", podKey("p"), "1"), putRowChange("a", replicaSet, "1"),
+		putLinkChange(replicaSet, podKey("p")))
+	insertStreamedRows := func(account string) {
+		agent := account + "/KubernetesStreamingCachingAgent[1/1]"
+		b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)`,
+			"kubernetes.v2:infrastructure:pod:"+account+":web:p", agent)
+		b.Exec(t, `INSERT INTO cats_v1_replicaSet_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated)
+ VALUES (?, ?, 'y', ?, 'pod', 1)`, strings.Repeat(account, 26),
+			"kubernetes.v2:infrastructure:replicaSet:"+account+":web:r", "pod:"+agent)
+	}
+	expectAgents := func(when string, want ...string) {
+		t.Helper()
+		rows := b.QueryStrings(t, "SELECT agent FROM cats_v1_pod ORDER BY agent")
+		links := b.QueryStrings(t, "SELECT SUBSTRING(rel_agent, 5) FROM cats_v1_replicaSet_rel ORDER BY rel_agent")
+		if !slices.Equal(rows, want) || !slices.Equal(links, want) {
+			t.Errorf("%s: got rows of %v and links of %v, want %v", when, rows, links, want)
+		}
+	}
+	insertStreamedRows("a")
+	insertStreamedRows("b")
+	found, err := b.writer.FindOrphanedRows(t.Context(), func(account string) bool { return account == "a" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, group := range found["a"] {
+		if _, err := b.writer.DeleteOrphanedRows(t.Context(), fence, group); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectAgents("after the adoption", "a/KubernetesCoreCachingAgent[1/1]", "b/KubernetesStreamingCachingAgent[1/1]")
+	insertStreamedRows("a")
+	if _, err := b.writer.RemoveAccount(t.Context(), "a"); err != nil {
+		t.Fatal(err)
+	}
+	expectAgents("after the release", "b/KubernetesStreamingCachingAgent[1/1]")
+}

@@ -79,6 +79,7 @@ func sortedUnique(names []string) []string {
 //   - kubectlExecutable routes every command to the plugin's executor.
 //   - serviceAccount makes commands run without a kubeconfig or context.
 //   - cacheThreads and checkPermissionsOnStartup keep Clouddriver from polling the cluster.
+//   - streamingCaching keeps Clouddriver from watching the cluster. Releases without that feature ignore the field.
 //   - metrics is false unless the agent enables it, because it costs a "kubectl top" command on first use.
 func accountDefinition(a call.Account) map[string]any {
 	d := a.Declaration
@@ -88,6 +89,7 @@ func accountDefinition(a call.Account) map[string]any {
 		"serviceAccount":            true,
 		"cacheThreads":              0,
 		"checkPermissionsOnStartup": false,
+		"streamingCaching":          map[string]any{"enabled": false},
 		"metrics":                   d.GetMetrics(),
 	}
 	setIfNotEmpty(m, "environment", d.GetEnvironment())

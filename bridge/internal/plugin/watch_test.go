@@ -215,7 +215,8 @@ func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 		`"customResources":[{"deployPriority":"1000","kubernetesKind":"Bar.example.com","namespaced":false,"versioned":false},` +
 		`{"kubernetesKind":"crontab.stable.example.com","namespaced":true,"spinnakerKind":"serverGroups","versioned":true}],` +
 		`"environment":"production","kubectlExecutable":"agent://prod","metrics":false,"name":"prod","namespaces":["a","b"],"omitKinds":["secret"],` +
-		`"onlySpinnakerManaged":true,"permissions":{"READ":["dev","ops"],"WRITE":["ops"]},"rawResourcesEndpointConfig":{"omitKindExpressions":["secret"]},"serviceAccount":true}`
+		`"onlySpinnakerManaged":true,"permissions":{"READ":["dev","ops"],"WRITE":["ops"]},"rawResourcesEndpointConfig":{"omitKindExpressions":["secret"]},"serviceAccount":true,` +
+		`"streamingCaching":{"enabled":false}}`
 	if d := cmp.Diff(want, string(got)); d != "" {
 		t.Error(d)
 	}

@@ -69,6 +69,7 @@ var bridgeHandledKeys = []string{
 	"type",
 	"context",
 	"serviceAccount",
+	"server",
 }
 
 // ignoredKeys are keys of Clouddriver, Halyard and the Armory Scale Agent that have no effect. They are accepted
@@ -97,7 +98,6 @@ var ignoredKeys = []string{
 	"skin",
 	"kubectlPath",
 	"oAuthTokenCommand",
-	"server",
 	"streamingCaching",
 }
 
@@ -137,14 +137,14 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	if err != nil {
 		return d, err
 	}
-	var kubeconfig, agentKubeconfig, file, kind, context string
+	var kubeconfig, agentKubeconfig, file, kind, context, server string
 	var serviceAccount bool
 	fields := []struct {
 		key    string
 		target any
 	}{{"name", &d.Name}, {"zoneId", &d.Zone}, {"labels", &d.Labels}, {"kubeconfigContents", &kubeconfig},
 		{"kubeconfigAgent", &agentKubeconfig}, {"kubeconfigFile", &file}, {"type", &kind},
-		{"context", &context}, {"serviceAccount", &serviceAccount}}
+		{"context", &context}, {"serviceAccount", &serviceAccount}, {"server", &server}}
 	for _, t := range fields {
 		if value, ok := raw[t.key]; ok {
 			if json.Unmarshal(value, t.target) != nil {
@@ -169,11 +169,15 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 		return d, errors.New(
 			"kubeconfigFile: not supported for dynamic accounts; put the file's contents in kubeconfigContents",
 		)
+	case kubeconfig == "" && agentKubeconfig == "" && server != "":
+		return d, errors.New("server: an address without a kubeconfig is not supported, because agents need " +
+			"credentials; replace it with a kubeconfig, or install an agent in the cluster")
 	case kubeconfig == "" && agentKubeconfig == "":
 		return d, errors.New("kubeconfigContents: required field is missing")
 	case agentKubeconfig != "":
 		// Prefer kubeconfigAgent. If both are set, kubeconfigContents is meant for Clouddriver.
-		kubeconfig = agentKubeconfig
+		// The same is true of server.
+		kubeconfig, server = agentKubeconfig, ""
 	}
 	if err := onUnknown(unknown); err != nil {
 		return d, err
@@ -193,6 +197,9 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	}
 	if d.Kubeconfig, err = MinifyKubeconfig([]byte(kubeconfig), context, servers); err != nil {
 		return d, fmt.Errorf("kubeconfigContents: %w", err)
+	}
+	if err := checkServer(server, d.Kubeconfig); err != nil {
+		return d, err
 	}
 	return d, labels.Validate(d.Labels)
 }

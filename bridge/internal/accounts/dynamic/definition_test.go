@@ -210,3 +210,27 @@ func FuzzNarrowedKubeconfigsHoldInlineDataAlone(f *testing.F) {
 		}
 	})
 }
+
+// With streaming caching, Clouddriver connects to the account's server, whatever the kubeconfig says.
+func TestParseStored_AcceptsStreamingAccountsOnlyForTheSameServer(t *testing.T) {
+	for _, c := range []struct{ server, kubeconfig, wantError string }{
+		{"", twoContextKubeconfig, ""},
+		{"https://A.example.com:6443/", twoContextKubeconfig, ""},
+		{"https://u:s3cret@b.example.com", twoContextKubeconfig, "server: differs from the server in the kubeconfig"},
+		{"http://localhost:8001", "", "server: an address without a kubeconfig is not supported"},
+	} {
+		content, err := json.Marshal(map[string]any{"name": "a", "server": c.server, "kubeconfigContents": c.kubeconfig,
+			"streamingCaching": map[string]any{"enabled": true, "watchTimeoutSeconds": 300}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, err := ParseStored(content, nil)
+		if c.wantError == "" && (err != nil || d.AgentConfigJSON != "{}" || d.Warning != "") {
+			t.Errorf("%q: got the settings %s, the warning %q and %v", c.server, d.AgentConfigJSON, d.Warning, err)
+		}
+		if c.wantError != "" && (err == nil || !strings.Contains(err.Error(), c.wantError) ||
+			strings.Contains(err.Error(), "s3cret")) {
+			t.Errorf("%q: got %v, want %q", c.server, err, c.wantError)
+		}
+	}
+}

@@ -42,6 +42,22 @@ func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte,
 	return selected.Marshal()
 }
 
+// checkServer returns an error if an account's server setting contradicts its minified kubeconfig.
+func checkServer(server string, minified []byte) error {
+	if server == "" {
+		return nil
+	}
+	file, err := kubeconfig.Parse(minified)
+	if err != nil {
+		return err
+	}
+	selected, err := file.Context("")
+	if err != nil {
+		return err
+	}
+	return kubeconfig.CheckServer(server, selected.Cluster.Server)
+}
+
 // validateContext rejects credentials that are not inline, and servers that are not allowed.
 func validateContext(selected *kubeconfig.Context, servers []string) error {
 	c, u := &selected.Cluster, &selected.User
