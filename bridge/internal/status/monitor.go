@@ -46,9 +46,9 @@ type Monitor struct {
 	ready atomic.Bool
 	// databaseOutage is nil while the database is available.
 	databaseOutage atomic.Pointer[outage]
-	// hasTemplateTables is set once Clouddriver has created its cats_v1 template tables, from which the cache tables
-	// are copied.
-	hasTemplateTables atomic.Bool
+	// templateTablesFoundAt is when the bridge found Clouddriver's cats_v1 template tables, from which the cache tables
+	// are created. It is nil until then.
+	templateTablesFoundAt atomic.Pointer[time.Time]
 }
 
 // NewMonitor returns the monitor of a bridge that has not started yet.
@@ -119,7 +119,7 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 func (m *Monitor) AwaitTemplateTables(ctx context.Context) error {
 	// WaitForTemplates fails only when ctx ends.
 	if m.opts.Store.WaitForTemplates(ctx) == nil {
-		m.hasTemplateTables.Store(true)
+		m.templateTablesFoundAt.Store(new(time.Now()))
 	}
 	return nil
 }
@@ -140,4 +140,19 @@ func (m *Monitor) AwaitReady(ctx context.Context) error {
 		case <-changed:
 		}
 	}
+}
+
+// CacheLag returns how long the database has delayed the oldest unwritten change.
+func (m *Monitor) CacheLag() time.Duration {
+	return m.excludeTemplateWait(m.opts.Cache.OldestWriteAge())
+}
+
+// excludeTemplateWait returns the part of a write's age after Clouddriver created its template tables. No write can
+// succeed before that, and the database is not the cause.
+func (m *Monitor) excludeTemplateWait(age time.Duration) time.Duration {
+	foundAt := m.templateTablesFoundAt.Load()
+	if foundAt == nil {
+		return 0
+	}
+	return min(age, time.Since(*foundAt))
 }

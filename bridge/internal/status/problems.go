@@ -16,7 +16,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if o := m.databaseOutage.Load(); o != nil {
 		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
-	} else if m.opts.Trust.HasAuthority() && !m.hasTemplateTables.Load() &&
+	} else if m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
 		time.Since(m.opts.StartedAt) > templateTablesGracePeriod {
 		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
 			"check that Clouddriver has started with sql.cache.enabled")
@@ -37,7 +37,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if problem := m.opts.PluginCallers.ExpiryWarning(); problem != "" {
 		list = append(list, problem)
 	}
-	if age := m.opts.Cache.OldestWriteAge(); age > doctor.MaxCacheLag {
+	if age := m.CacheLag(); age > doctor.MaxCacheLag {
 		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list

@@ -20,7 +20,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		Config:          s.Config,
 		Database:        s.Store,
 		DatabaseAddress: s.Store.Address(),
-		CacheLag:        new(s.Cache.OldestWriteAge()),
+		CacheLag:        new(s.Monitor.CacheLag()),
 		BridgeVersion:   s.Version,
 		Now:             time.Now(),
 		Agents:          []doctor.AgentStatus{},
