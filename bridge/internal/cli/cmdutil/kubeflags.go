@@ -73,6 +73,9 @@ func (k *KubeFlags) ClusterSelection() (discovery.ClusterSelection, error) {
 		Context:        merge("context", k.StandardFlags.Context, k.bridgeFlags.Context, "FAIRLEAD_BRIDGE_CONTEXT"),
 		Namespace:      merge("namespace", k.StandardFlags.Namespace, k.bridgeFlags.Namespace, "FAIRLEAD_BRIDGE_NAMESPACE"),
 	}
+	// Errors suggest the flags that the user chose.
+	selection.UsesStandardFlags = k.StandardFlags.Context+k.StandardFlags.KubeconfigPath != "" &&
+		k.bridgeFlags.Context+k.bridgeFlags.KubeconfigPath == ""
 	return selection, conflict
 }
 

@@ -34,6 +34,9 @@ var ErrNoKubeconfig = errors.New("no kubeconfig found")
 // as in kubectl.
 type ClusterSelection struct {
 	KubeconfigPath, Context, Namespace string
+	// UsesStandardFlags is true if errors should suggest --context and --kubeconfig instead of the flags with the
+	// prefix "bridge-", which work on every command.
+	UsesStandardFlags bool
 }
 
 // Cluster is the Kubernetes cluster that runs Spinnaker.
@@ -57,6 +60,10 @@ func LoadCluster(s ClusterSelection) (*Cluster, error) {
 		return nil, fmt.Errorf("invalid namespace %q; use at most 63 lowercase letters, digits, and hyphens",
 			s.Namespace)
 	}
+	flagPrefix := "--bridge-"
+	if s.UsesStandardFlags {
+		flagPrefix = "--"
+	}
 	rules := loadingRules(s.KubeconfigPath)
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
 		&clientcmd.ConfigOverrides{CurrentContext: s.Context})
@@ -70,16 +77,17 @@ func LoadCluster(s ClusterSelection) (*Cluster, error) {
 	switch {
 	case context != nil:
 	case len(raw.Contexts) > 0 && name == "":
-		return nil, fmt.Errorf("kubeconfig %s has no current context; use --bridge-context to select one of: %s",
-			files, contexts)
+		return nil, fmt.Errorf("kubeconfig %s has no current context; use %scontext to select one of: %s",
+			files, flagPrefix, contexts)
 	case len(raw.Contexts) > 0:
-		return nil, fmt.Errorf("context %q not found in kubeconfig %s; use --bridge-context to select one of: %s",
-			name, files, contexts)
+		return nil, fmt.Errorf("context %q not found in kubeconfig %s; use %scontext to select one of: %s",
+			name, files, flagPrefix, contexts)
 	case name != "":
 		return nil, fmt.Errorf("context %q not found: kubeconfig %s is missing or has no contexts; "+
-			"specify another file with --bridge-kubeconfig", name, files)
+			"specify another file with %skubeconfig", name, files, flagPrefix)
 	case s.KubeconfigPath != "":
-		return nil, fmt.Errorf("kubeconfig %s has no contexts; specify another file with --bridge-kubeconfig", files)
+		return nil, fmt.Errorf("kubeconfig %s has no contexts; specify another file with %skubeconfig", files,
+			flagPrefix)
 	}
 	if context != nil && raw.Clusters[context.Cluster] != nil {
 		if err := netproxy.ValidateKubeconfigURL(raw.Clusters[context.Cluster].ProxyURL); err != nil {
