@@ -112,7 +112,6 @@ spinnaker: {extensibility: {plugins: {Fairlead.Bridge: {enabled: true}}}}
 `
 
 // profileFlags returns the --profile flags for a valid profile and a second profile with overrides.
-// --profile splits its value at commas, and t.TempDir contains the test name, so the name must have no comma.
 func profileFlags(t *testing.T, overrides string) string {
 	return "--profile " + writeTempFile(t, "clouddriver.yml", validProfile) + " --profile " + writeTempFile(t,
 		"clouddriver-local.yml", overrides)

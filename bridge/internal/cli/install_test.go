@@ -54,3 +54,16 @@ func TestInstall_DoesNotAssumeDefaultsIfTheClusterIsUnreachable(t *testing.T) {
 	expectOutput(t, command, cmdutil.ExitUnreachable, `with context "c"`, "--offline")
 	expectOutput(t, command+" --offline", 0, "Did not read a cluster (--offline)")
 }
+
+func TestInstall_SuggestsItsOwnContextFlag(t *testing.T) {
+	kubeconfig := writeTempFile(t, "kubeconfig", `{"contexts": [{"name": "c", "context": {"cluster": "c"}}]}`)
+	command := installArguments(t)
+	t.Setenv("KUBECONFIG", kubeconfig)
+	expectOutput(t, command+" --context missing", cmdutil.ExitUsage, "use --context to select one of: c")
+	expectOutput(t, command, cmdutil.ExitUsage, "use --context to select one of: c")
+}
+
+func TestInstall_AcceptsAJDBCURL(t *testing.T) {
+	expectOutput(t, installArguments(t)+" --database-user cd --database-dsn jdbc:mariadb://db/cd?useSsl=true", 0,
+		"cd@tcp(db:3306)/cd?tls=true", "--database-ca-file")
+}

@@ -9,20 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // Config is the bridge configuration.
 type Config struct {
 	// File is the path of the configuration file. It is empty if only the environment was read.
 	File string
-	// Notes has a message for each renamed or removed key that the file uses.
+	// Notes has a message for each renamed or removed key that the file uses, and for each partly ignored value.
 	Notes []string
 	// FailAfterOverridden is true if the environment overrides the file's health.failAfter. That is easy to miss,
 	// because "fairlead install" sets the variable by default.
@@ -42,39 +39,6 @@ type Config struct {
 	Operations Operations
 	Health     Health
 	Log        Log
-}
-
-// Database configures the connection to Clouddriver's database.
-type Database struct {
-	// DSN is the data source name. Load appends CAFile to it as the parameter caFile, which package store handles.
-	DSN            string
-	PasswordFile   string
-	CAFile         string
-	MaxConnections int
-}
-
-// dsnWithCAFile returns the DSN with CAFile added as a parameter.
-func (d Database) dsnWithCAFile() string {
-	if d.CAFile == "" {
-		return d.DSN
-	}
-	separator := "?"
-	if strings.Contains(d.DSN[strings.LastIndexByte(d.DSN, '/')+1:], "?") {
-		separator = "&"
-	}
-	return d.DSN + separator + "caFile=" + url.QueryEscape(d.CAFile)
-}
-
-// Password reads the password file. It returns "" if no file is configured.
-func (d Database) Password() (string, error) {
-	if d.PasswordFile == "" {
-		return "", nil
-	}
-	password, err := textfile.ReadSecret(d.PasswordFile)
-	if err != nil {
-		return "", fmt.Errorf("database.passwordFile: %w", err)
-	}
-	return password, nil
 }
 
 // Agents configures the endpoint that agents connect to.
@@ -298,10 +262,12 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 			c.Name = host
 		}
 	}
-	problems = append(problems, decodeFile(c, file, content, lookupEnv)...)
+	sources, fileProblems := decodeFile(c, file, content, lookupEnv)
+	problems = append(problems, fileProblems...)
 	for i := range keys {
 		k := &keys[i]
 		if value, ok := lookupEnv(k.Environment()); ok {
+			sources[k.Path] = k.Environment()
 			if err := setFromString(k.field(c), value); err != nil {
 				problems = append(problems, fmt.Errorf("%s: %w", k.Environment(), err))
 			}
@@ -311,11 +277,15 @@ func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, b
 		*field = strings.ToLower(*field)
 	}
 	if len(problems) == 0 {
-		problems = append(c.validateFilePaths(), validate(c)...)
+		for _, problem := range append(c.validateFilePaths(), validate(c)...) {
+			problems = append(problems, sources.locate(problem))
+		}
 	}
 	if len(problems) > 0 {
 		return nil, errors.Join(problems...)
 	}
-	c.Database.DSN = c.Database.dsnWithCAFile()
+	if err := c.normalizeDSN(); err != nil {
+		return nil, err
+	}
 	return c, nil
 }

@@ -300,3 +300,34 @@ func FuzzParse(f *testing.F) {
 	f.Add("a: &a [*a]")
 	f.Fuzz(func(_ *testing.T, content string) { _, _ = parseWithEnv(content, nil) })
 }
+
+func TestParse_NamesTheSourceOfAnInvalidValue(t *testing.T) {
+	const content = minimalConfig + "health:\n  failAfter: -3s\nlog: {level: info}\ncache: {workers: 0}\n"
+	_, err := parseWithEnv(content, map[string]string{"FAIRLEAD_LOG_LEVEL": "loud"})
+	for _, want := range []string{"fairlead-bridge.yml:10: health.failAfter: ", "FAIRLEAD_LOG_LEVEL: log.level: ",
+		"fairlead-bridge.yml:12: cache.workers: "} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestLoadDatabase_TranslatesAJDBCURL(t *testing.T) {
+	c, err := config.LoadDatabase("", func(name string) (string, bool) {
+		value, ok := map[string]string{"FAIRLEAD_DATABASE_USER": "cd", "FAIRLEAD_DATABASE_CA_FILE": "/ca.pem",
+			"FAIRLEAD_DATABASE_DSN": "jdbc:mysql:aurora://writer,reader/cd?password=geheim"}[name]
+		return value, ok
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Database.DSN != "cd:geheim@tcp(writer:3306)/cd?tls=true&caFile=%2Fca.pem" || len(c.Notes) != 1 ||
+		!strings.Contains(c.Notes[0], "connects only to writer:3306") {
+		t.Errorf("got %s with the notes %v", c.Database.DSN, c.Notes)
+	}
+	for _, setting := range c.Settings() {
+		if text, ok := setting.Value.(string); ok && strings.Contains(text, "geheim") {
+			t.Errorf("%s shows the password", setting.Path)
+		}
+	}
+}

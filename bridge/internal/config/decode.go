@@ -18,8 +18,7 @@ type decoder struct {
 	cfg      *Config
 	file     string
 	problems []error
-	// hasFailAfter is true if the file sets health.failAfter.
-	hasFailAfter bool
+	sources  valueSources
 }
 
 func (r *decoder) addProblem(node *yaml.Node, format string, args ...any) {

@@ -11,19 +11,34 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// decodeFile applies the settings in content to c, and returns the problems that it finds.
-func decodeFile(c *Config, file string, content []byte, lookupEnv func(string) (string, bool)) []error {
+// valueSources maps the path of each setting that the user set to its source: FILE:LINE, or an environment variable.
+type valueSources map[string]string
+
+// locate prefixes a validation error with the source of its setting. Every such error starts with the setting's path.
+func (s valueSources) locate(problem error) error {
+	path := problem.Error()
+	if end := strings.IndexAny(path, ":[ "); end >= 0 {
+		path = path[:end]
+	}
+	if source, ok := s[path]; ok {
+		return fmt.Errorf("%s: %w", source, problem)
+	}
+	return problem
+}
+
+// decodeFile applies the settings in content to c. It returns their sources and the problems that it finds.
+func decodeFile(c *Config, file string, content []byte, lookupEnv func(string) (string, bool)) (valueSources, []error) {
+	r := &decoder{cfg: c, file: file, sources: valueSources{}}
 	root, err := textfile.ParseYAMLDocument(file, content)
 	if err != nil {
-		return []error{err}
+		return r.sources, []error{err}
 	}
-	r := &decoder{cfg: c, file: file}
 	if root != nil {
 		r.decodeSection(root, "")
 	}
 	_, inEnvironment := lookupEnv(findKey(failAfterPath).Environment())
-	c.FailAfterOverridden = r.hasFailAfter && inEnvironment
-	return r.problems
+	c.FailAfterOverridden = r.sources[failAfterPath] != "" && inEnvironment
+	return r.sources, r.problems
 }
 
 // decodeSection decodes the keys of a section. path is empty for the top level, and otherwise ends in a dot.
@@ -49,9 +64,7 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	if yamltree.IsNull(n) {
 		return
 	}
-	if k.Path == failAfterPath {
-		r.hasFailAfter = true
-	}
+	r.sources[k.Path] = fmt.Sprintf("%s:%d", r.file, n.Line)
 	field := k.field(r.cfg)
 	list, isList := field.(*[]string)
 	policies, isPolicies := field.(*[]CachePolicy)

@@ -77,8 +77,11 @@ var keys = []Key{
 		"Create the file with `fairlead-bridge key create FILE`.",
 		func(c *Config) any { return &c.KeyFile }},
 	{"database.dsn", "",
-		"Required. Clouddriver's database, in go-sql-driver/mysql format: `clouddriver@tcp(mysql:3306)/clouddriver?tls=true`.",
+		"Required. Clouddriver's database, as a [JDBC URL](install.md#mysql) or in go-sql-driver/mysql format: " +
+			"`clouddriver@tcp(mysql:3306)/clouddriver?tls=true`.",
 		func(c *Config) any { return &c.Database.DSN }},
+	{"database.user", "", "Database user. Overrides the user in `database.dsn`.",
+		func(c *Config) any { return &c.Database.User }},
 	{"database.passwordFile", "", "File with the database password. Read for each new connection.",
 		func(c *Config) any { return &c.Database.PasswordFile }},
 	{"database.caFile", "",

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/fairlead/fairlead/internal/release"
@@ -23,30 +22,6 @@ func requireSetting(path, value, fix string) []error {
 		return nil
 	}
 	return []error{missingSettingError{path, fix}}
-}
-
-// validateDatabase validates the database connection settings.
-func (c *Config) validateDatabase() (problems []error) {
-	problems = requireSetting("database.dsn", c.Database.DSN, "use the format clouddriver@tcp(HOST:3306)/clouddriver")
-	if scheme, _, found := strings.Cut(c.Database.DSN, "://"); found && !strings.ContainsAny(scheme, "@(") {
-		return append(problems,
-			fmt.Errorf("database.dsn: unsupported prefix %q; the bridge supports only MySQL and MariaDB, in the format USER@tcp(HOST:3306)/clouddriver (see docs/install.md#mysql)", scheme+"://"))
-	}
-	if c.Database.DSN == "" {
-		return problems
-	}
-	// The parse error is not reported, because it may quote a DSN that contains a password.
-	cfg, err := mysql.ParseDSN(c.Database.DSN)
-	if err != nil || cfg.DBName == "" {
-		return append(problems,
-			errors.New("database.dsn: invalid DSN or missing database name; use the format USER@tcp(HOST:3306)/clouddriver"))
-	}
-	if c.Database.CAFile != "" && cfg.TLSConfig != "" && cfg.TLSConfig != "true" {
-		problems = append(problems,
-			fmt.Errorf("database.caFile: conflicts with tls=%s in database.dsn; remove the tls parameter",
-				cfg.TLSConfig))
-	}
-	return problems
 }
 
 // validateAgentImage validates the settings that generated agent manifests use.

@@ -153,6 +153,13 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	case store.IsAccessDenied(err):
 		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
 			"compare the user in database.dsn and the password in database.passwordFile with Clouddriver's, and check that the user is allowed to connect from this host")
+	case store.IsTLSUnsupported(err):
+		return errorFinding(
+			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),
+			"enable TLS on the server, or remove database.caFile and the TLS options in database.dsn")
+	case !store.IsUnreachable(err):
+		return errorFinding(fmt.Sprintf("the database %s responded with an error: %v", env.DatabaseAddress, err),
+			store.SuggestFix(err))
 	default:
 		reason := err.Error()
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -199,8 +199,11 @@ func databaseSkipReason(env *checkInput) string {
 	if env.Database == nil {
 		return "requires a running bridge or --config"
 	}
-	if env.dbErr != nil {
+	if store.IsUnreachable(env.dbErr) {
 		return "the database is unreachable"
+	}
+	if env.dbErr != nil {
+		return "the database responded with an error"
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -28,7 +29,7 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 	db, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
 	if err != nil {
 		findings := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
-			Fix: "set database.dsn in the format user@tcp(host:3306)/database"}
+			Fix: "set database.dsn in the format " + dsn.Formats}
 		if errors.Is(err, store.ErrCAFile) {
 			findings.Check = "database-ca"
 			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/install.md#mysql)"
@@ -84,7 +85,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 		return []Finding{{
 			Check: "key-file",
 			Level: Skipped,
-			Text:  "the database is unavailable, or no bridge has initialized it yet",
+			Text:  "the database cannot be read, or no bridge has initialized it yet",
 		}}
 	}
 	return []Finding{{

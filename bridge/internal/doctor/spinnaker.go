@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -27,14 +27,23 @@ const (
 	maxProfileValues = 100_000
 )
 
-// ReadProfile parses a profile. The path of a list item includes its index, as in "a.b[0]".
+// ReadProfile parses a file in any format that package profile accepts. The path of a list item includes its index, as
+// in "a.b[0]".
 func ReadProfile(name string, content []byte) (Profile, error) {
 	p := Profile{Name: name, values: map[string]string{}}
-	documents, err := textfile.ParseYAMLDocuments(name, content)
-	for _, d := range documents { // As in Spring, later documents override earlier ones.
-		p.addValues("", d, 0)
+	found, err := profile.Parse(name, content)
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	for _, embedded := range found {
+		if profile.IsForSecondaryService(embedded.Name) {
+			continue
+		}
+		for _, d := range embedded.Documents { // As in Spring, later documents override earlier ones.
+			p.addValues("", d, 0)
+		}
+	}
+	return p, profile.CheckSingleService(name, found)
 }
 
 func (p *Profile) addValues(path string, n *yaml.Node, depth int) {
@@ -53,6 +62,9 @@ func (p *Profile) addValues(path string, n *yaml.Node, depth int) {
 		}
 	default:
 		p.values[normalizeKey(path)] = n.Value
+		if yamltree.IsNull(n) {
+			p.values[normalizeKey(path)] = ""
+		}
 	}
 }
 
@@ -91,8 +103,6 @@ func (p Profile) getList(path string) (all []string) {
 	}
 	return all
 }
-
-func isTrue(value string) bool { return strings.EqualFold(value, "true") }
 
 func spinnakerChecks() []check {
 	profileSkipReason := func(env *checkInput) string {
@@ -146,9 +156,9 @@ func spinnakerChecks() []check {
 // sets fiat.url or the profiles enable Fiat.
 func fiatSkipReason(env *checkInput) string {
 	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
-	case env.Config.Fiat.URL != "" || isTrue(enabled):
+	case env.Config.Fiat.URL != "" || profile.IsTrue(enabled):
 		return ""
-	case strings.EqualFold(enabled, "false"):
+	case profile.IsFalse(enabled):
 		return "Clouddriver does not use Fiat"
 	default:
 		return "fiat.url is not set on the bridge, and the profiles do not set services.fiat.enabled; " +
@@ -173,7 +183,7 @@ func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
 
 func checkSQLCache(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
-	if !isTrue(p.get("sql.enabled")) || !isTrue(p.get("sql.cache.enabled")) {
+	if !profile.IsTrue(p.get("sql.enabled")) || !profile.IsTrue(p.get("sql.cache.enabled")) {
 		findings = append(
 			findings,
 			errorFinding(
@@ -187,8 +197,8 @@ func checkSQLCache(_ context.Context, env *checkInput) (findings []Finding) {
 			)...)
 	}
 	// Both Redis settings default to true.
-	if isTrue(p.get("sql.cache.enabled")) && p.get("redis.enabled") != "false" &&
-		p.get("redis.cache.enabled") != "false" {
+	if profile.IsTrue(p.get("sql.cache.enabled")) && !profile.IsFalse(p.get("redis.enabled")) &&
+		!profile.IsFalse(p.get("redis.cache.enabled")) {
 		findings = append(
 			findings,
 			errorFinding(
@@ -205,7 +215,7 @@ func checkSQLCache(_ context.Context, env *checkInput) (findings []Finding) {
 func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
 	for _, path := range []string{"spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "armory.kubesvc.enabled"} {
-		if isTrue(p.get(path)) {
+		if profile.IsTrue(p.get(path)) {
 			findings = append(
 				findings,
 				errorFinding(
@@ -219,7 +229,7 @@ func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) 
 
 func checkFairleadPlugin(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
-	if isTrue(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
+	if profile.IsTrue(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
 		return nil
 	}
 	return errorFinding(
@@ -239,7 +249,7 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	for _, root := range []string{"kubesvc.", "armory.kubesvc."} {
 		// The Armory Scale Agent plugin scans for accounts if namePatterns is set. Older releases also require "scan".
 		path := root + "dynamicAccounts.scan"
-		if value := p.get(path); value != "" && value != "false" && value != "NONE" {
+		if value := p.get(path); value != "" && !profile.IsFalse(value) && value != "NONE" {
 			scanSetting = fmt.Sprintf("%s is %s in %s", path, value, p.Name)
 		}
 		if path = root + "dynamicAccounts.namePatterns"; len(p.getList(path)) > 0 {
@@ -255,7 +265,7 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	var unset []string
 	for _, path := range []string{"account.storage.enabled", "account.storage.kubernetes.enabled"} {
 		switch value := p.get(path); {
-		case isTrue(value):
+		case profile.IsTrue(value):
 		case value == "":
 			unset = append(unset, path)
 		default:
@@ -338,7 +348,7 @@ var unknownOutcomeMessages = []string{
 
 func checkRetries(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
-	if !isTrue(p.get("kubernetes.jobExecutor.retries.enabled")) {
+	if !profile.IsTrue(p.get("kubernetes.jobExecutor.retries.enabled")) {
 		return nil
 	}
 	for _, message := range p.getList("kubernetes.jobExecutor.retries.retryableErrorMessages") {

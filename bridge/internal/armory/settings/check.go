@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/spelling"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
@@ -41,9 +42,9 @@ type Setting struct {
 }
 
 // Check returns the Armory settings in a profile: first those of the Scale Agent and then those for custom resource
-// status, each in document order. It accepts the same input as Profiles. file is used only in error messages.
-func Check(file string, profile []byte) ([]Setting, error) {
-	documents, err := Profiles(file, profile)
+// status, each in document order. It accepts any input of package profile. file is used only in errors.
+func Check(file string, content []byte) ([]Setting, error) {
+	documents, err := profile.Documents(file, content)
 	if err != nil {
 		return nil, err
 	}

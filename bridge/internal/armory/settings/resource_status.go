@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
@@ -45,8 +46,8 @@ type statusConverter struct {
 
 // HealthRules returns the bridge configuration that corresponds to the settings of Armory's Kubernetes Custom Resource
 // Status plugin in a profile, or "" if there are no such settings. It accepts the same input as Check.
-func HealthRules(file string, profile []byte) (string, error) {
-	documents, err := Profiles(file, profile)
+func HealthRules(file string, content []byte) (string, error) {
+	documents, err := profile.Documents(file, content)
 	if err != nil {
 		return "", err
 	}
@@ -256,4 +257,16 @@ func (r *statusRule) expressions() (healthy, failed string) {
 		return healthy, anyOf(append(slices.Clone(r.failedExprs), "!("+anyOf(r.stableExprs)+")"))
 	}
 	return healthy, anyOf(r.failedExprs)
+}
+
+// nodeAt returns the value of a key in a mapping, or an empty node if there is none.
+func nodeAt(n *yaml.Node, name string) *yaml.Node {
+	keys, _ := yamltree.MappingEntries(n, yamltree.CaseSensitive)
+	n = &yaml.Node{}
+	for _, k := range keys {
+		if k.Key.Value == name {
+			n = k.Value
+		}
+	}
+	return n
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -25,8 +25,9 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	check := &cobra.Command{
 		Use:   "check [PROFILE...]",
 		Short: "Validate a bridge configuration or the Armory settings in Clouddriver profiles",
-		Long: `Check the Armory Scale Agent plugin settings (kubesvc and armory.kubesvc) in Clouddriver profiles or
-a SpinnakerService manifest. Each setting is reported as moved, obsolete, unsupported, or unknown.
+		Long: `Check the Armory Scale Agent plugin settings (kubesvc and armory.kubesvc) in Clouddriver profiles,
+a SpinnakerService manifest, or Halyard's directory. Each setting is reported as moved, obsolete,
+unsupported, or unknown.
 For Armory's custom resource status settings, the command prints the equivalent health rules.
 With --bridge-config, the command also validates a bridge configuration.
 
@@ -75,14 +76,19 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 				" (the provided manifests already do)")
 		}
 	}
-	for _, file := range files {
-		if hint := WrongFileTypeHint(file); hint != "" {
-			return cmdutil.NewError(cmdutil.ExitUsage, file+hint)
+	var profiles []profile.File
+	for _, path := range files {
+		if hint := WrongFileTypeHint(path); hint != "" {
+			return cmdutil.NewError(cmdutil.ExitUsage, path+hint)
 		}
-		content, err := textfile.ReadFile(file)
+		read, err := profile.ReadFiles(path)
 		if err != nil {
 			return cmdutil.NewError(cmdutil.ExitUsage, err.Error())
 		}
+		profiles = append(profiles, read...)
+	}
+	for _, p := range profiles {
+		file, content := p.Path, p.Content
 		found, err := settings.Check(file, content)
 		if err != nil {
 			return err

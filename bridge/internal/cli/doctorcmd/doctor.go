@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,14 +15,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
-	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // doctorFlags are the flags of "doctor".
 type doctorFlags struct {
 	configFile    string
-	profileFiles  []string
+	profileFiles  cmdutil.PathList
 	agentsAddress string
 	showAll       bool
 }
@@ -53,8 +54,8 @@ scratch table. This test runs at most once a minute.`,
 		RunE: func(c *cobra.Command, _ []string) error { return runDoctor(o, c, flags) },
 	}
 	c.Flags().StringVar(&flags.configFile, "config", "", "run the checks locally with this bridge configuration file")
-	c.Flags().StringSliceVar(&flags.profileFiles, "profile", nil,
-		"Clouddriver profiles to check, in the order that Clouddriver loads them")
+	c.Flags().Var(&flags.profileFiles, "profile",
+		"Clouddriver profile, SpinnakerService file, or Halyard directory to check (repeatable, in load order)")
 	c.Flags().StringVar(&flags.agentsAddress, "agents-address", "",
 		"also test the agent endpoint at HOST:PORT from this machine")
 	c.Flags().BoolVar(&flags.showAll, "all", false, "also show passed and skipped checks")
@@ -138,17 +139,22 @@ func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
 	return merged
 }
 
-func readProfiles(files []string) (profiles []doctor.Profile, err error) {
-	for _, file := range files {
-		content, err := textfile.ReadFile(file)
+func readProfiles(paths []string) (profiles []doctor.Profile, err error) {
+	for _, path := range paths {
+		files, err := profile.ReadFiles(path)
 		if err != nil {
 			return nil, cmdutil.UsageErrorf("--profile: %v", err)
 		}
-		p, err := doctor.ReadProfile(file, content)
-		if err != nil {
-			return nil, cmdutil.UsageErrorf("--profile: %v", err)
+		for _, file := range files {
+			if file.IsImplicit && profile.IsForSecondaryService(filepath.Base(file.Path)) {
+				continue
+			}
+			p, err := doctor.ReadProfile(file.Path, file.Content)
+			if err != nil {
+				return nil, cmdutil.UsageErrorf("--profile: %v", err)
+			}
+			profiles = append(profiles, p)
 		}
-		profiles = append(profiles, p)
 	}
 	return profiles, nil
 }

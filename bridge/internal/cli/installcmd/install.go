@@ -68,7 +68,9 @@ Methods:
 			}
 			offlineReason := "--offline"
 			if !offline {
-				if settings.Cluster, err = o.Cluster(); errors.Is(err, discovery.ErrNoKubeconfig) {
+				selection := settings.ClusterSelection
+				selection.UsesStandardFlags = true // There is no bridge to select yet.
+				if settings.Cluster, err = discovery.LoadCluster(selection); errors.Is(err, discovery.ErrNoKubeconfig) {
 					offlineReason = err.Error()
 				} else if err != nil {
 					return cmdutil.UsageErrorf("%v; or pass --offline to use flags and defaults instead", err)
@@ -103,7 +105,8 @@ Methods:
 	flags.StringArrayVar(&settings.ServiceAnnotations, "service-annotation", nil,
 		"KEY=VALUE for the Service that agents connect to (repeatable)")
 	flags.StringVar(&settings.DatabaseDSN, "database-dsn", "",
-		"USER@tcp(HOST:3306)/DATABASE, without a password (default: detected)")
+		"JDBC URL or USER@tcp(HOST:3306)/DATABASE, without a password (default: detected)")
+	flags.StringVar(&settings.DatabaseUser, "database-user", "", "database user (default: detected)")
 	flags.StringVar(&settings.DatabasePasswordFile, "database-password-file", "",
 		"file that contains the database password (default: detected)")
 	flags.StringVar(&settings.DatabasePasswordSecret, "database-password-secret", "",

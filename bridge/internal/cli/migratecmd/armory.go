@@ -83,13 +83,14 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	flags.StringSliceVar(&m.scope.Accounts, "accounts", nil,
 		"account name patterns (* is a wildcard); --plan defaults to all accounts")
 	flags.Uint64Var(&m.waveID, "wave", 0, "wave number for --rollback or --list")
-	flags.StringSliceVar(&m.agentConfigFiles, "agent-config", nil,
+	flags.Var((*cmdutil.PathList)(&m.agentConfigFiles), "agent-config",
 		"armory-agent.yml files with accounts that are not in the database")
 	flags.BoolVar(&m.inlineKubeconfigs, "inline", false,
 		"convert the accounts defined in --agent-config to dynamic accounts; reads their kubeconfigs from local files")
 	flags.StringVar(&m.kubeconfigDir, "kubeconfigs", "",
 		"directory of kubeconfig files to use instead of those in Armory's kubesvc_accounts table; name each file after its account")
-	flags.StringSliceVar(&m.profileFiles, "profile", nil, "Clouddriver profiles or a SpinnakerService manifest")
+	flags.Var((*cmdutil.PathList)(&m.profileFiles), "profile",
+		"Clouddriver profile, SpinnakerService file, or Halyard directory (repeatable)")
 	flags.StringToStringVar(&m.scope.Zones, "zone", nil,
 		"rename an Armory zone, in the form OLD=NEW; leave NEW empty to allow any zone")
 	flags.BoolVar(&m.scope.Prepare, "prepare", false,

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/armory/settings"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/textfile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -105,47 +106,32 @@ func readKubeconfigDir(dir string, patterns []string) (map[string]string, error)
 }
 
 // ReadProfile returns the account names in a Clouddriver profile, and a finding for each Armory Scale Agent plugin
-// setting in the profile.
-func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err error) {
-	if hint := configcmd.WrongFileTypeHint(file); hint != "" {
-		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+file+hint)
+// setting in the profile. path can be any input of package profile.
+func ReadProfile(path string) (names []string, findings []*adminv1.Finding, err error) {
+	if hint := configcmd.WrongFileTypeHint(path); hint != "" {
+		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+path+hint)
 	}
-	content, err := textfile.ReadFile(file)
+	files, err := profile.ReadFiles(path)
 	if err != nil {
-		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, "--profile: "+err.Error())
+		return nil, nil, cmdutil.UsageErrorf("--profile: %v", err)
 	}
-	found, err := settings.Check(file, content)
-	if err != nil {
-		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %v", err))
-	}
-	for _, s := range found {
-		findings = append(findings, &adminv1.Finding{
-			Check: fmt.Sprintf("%s:%d %s", file, s.Line, s.Path),
-			Level: string(s.Status),
-			Text:  s.Advice,
-		})
-	}
-	documents, err := settings.Profiles(file, content)
-	if err != nil {
-		return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %v", err))
-	}
-	for _, document := range documents {
-		var profile struct {
-			Kubernetes struct {
-				Accounts []struct {
-					Name string `yaml:"name"`
-				} `yaml:"accounts"`
-			} `yaml:"kubernetes"`
+	for _, file := range files {
+		found, err := settings.Check(file.Path, file.Content)
+		if err != nil {
+			return nil, nil, cmdutil.UsageErrorf("--profile: %v", err)
 		}
-		if err := document.Decode(&profile); err != nil {
-			return nil, nil, cmdutil.NewError(cmdutil.ExitUsage, fmt.Sprintf("--profile: %s: kubernetes.accounts: %v",
-				file, err))
+		for _, s := range found {
+			findings = append(findings, &adminv1.Finding{
+				Check: fmt.Sprintf("%s:%d %s", file.Path, s.Line, s.Path),
+				Level: string(s.Status),
+				Text:  s.Advice,
+			})
 		}
-		for _, a := range profile.Kubernetes.Accounts {
-			if a.Name != "" {
-				names = append(names, a.Name)
-			}
+		accounts, err := profile.KubernetesAccountNames(file.Path, file.Content)
+		if err != nil {
+			return nil, nil, cmdutil.UsageErrorf("--profile: %v", err)
 		}
+		names = append(names, accounts...)
 	}
 	return names, findings, nil
 }

@@ -15,6 +15,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/kustomize/api/konfig"
 	kubernetesyaml "sigs.k8s.io/yaml"
+
+	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 const spinnakerServiceKind = "SpinnakerService"
@@ -35,6 +38,8 @@ type baseConfig struct {
 	spinnaker *spinnakerInstallation
 	// spinnakerServiceYAML is the content of the base if the base is a single SpinnakerService file.
 	spinnakerServiceYAML []byte
+	// isRewritten is true if spinnakerServiceYAML was edited, so that it is no longer a plain copy of the file.
+	isRewritten bool
 	// halyard is the Halyard configuration. It is set only if installMethod is Operator or Halyard.
 	halyard *halyardConfig
 }
@@ -60,7 +65,7 @@ func loadBase(basePath string) (baseConfig, error) {
 	var manifests []byte
 	switch {
 	case isFile(path):
-		if b.spinnakerServiceYAML, err = os.ReadFile(path); err != nil {
+		if b.spinnakerServiceYAML, err = textfile.ReadFile(path); err != nil {
 			return baseConfig{}, invalidOptionf("--base: %v", err)
 		}
 		manifests = b.spinnakerServiceYAML
@@ -98,8 +103,11 @@ func (b *baseConfig) readManifests(name string, manifests []byte) error {
 	}
 	var deployments []appsv1.Deployment
 	var services []*yaml.Node
-	for _, document := range documents {
-		object := rootNode(document)
+	for i, document := range documents {
+		documents[i] = rootNode(document)
+	}
+	objects := profile.Objects(documents)
+	for _, object := range objects {
 		switch kind := scalarAt(object, "kind"); kind {
 		case spinnakerServiceKind:
 			services = append(services, object)
@@ -128,9 +136,7 @@ func (b *baseConfig) readManifests(name string, manifests []byte) error {
 	case len(services) > 1:
 		return fmt.Errorf("%s contains several SpinnakerServices; specify a base with only one", name)
 	case len(services) == 1:
-		b.installMethod, b.namespace = Operator, scalarAt(services[0], "metadata", "namespace")
-		b.halyard, err = readSpinnakerService(services[0])
-		return err
+		return b.loadSpinnakerService(name, services[0], objects)
 	case b.spinnakerServiceYAML != nil:
 		return fmt.Errorf("%s contains no SpinnakerService; %s", name, baseFlagHint)
 	}

@@ -1,13 +1,14 @@
 package install
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"path"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 // databaseSettings describe how bridges connect to Clouddriver's database.
 type databaseSettings struct {
 	dsn, tableNamespace string
+	// trustStoreOption is the JDBC option with the CAs that bridges need, if the user has not provided them.
+	trustStoreOption string
 	// passwordRef and caCertRef refer to the database password and the CA certificate. Each is nil if the connection
 	// does not use that value.
 	passwordRef, caCertRef *secretKeyRef
@@ -121,53 +124,6 @@ func (c *springConfig) databaseUserPrefix() string {
 	return c.defaultPoolPrefix()
 }
 
-func (p *plan) resolveDSN() error {
-	d := &p.database
-	switch {
-	case p.DatabaseDSN != "":
-		d.dsn = p.DatabaseDSN
-		p.recordSetting("Database", d.dsn, "--database-dsn")
-	case p.previousBridge.dsn() != "":
-		d.dsn = p.previousBridge.dsn()
-		p.recordSetting("Database", d.dsn, previousBridgeSource)
-		if url, err := parseJDBC(p.clouddriverConfig.ignoringErrors().get(p.clouddriverConfig.databaseUserPrefix() +
-			".jdbcUrl").text); err == nil &&
-			!strings.Contains(d.dsn, "("+url.address+")/"+url.database) {
-			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
-				"--database-dsn.", url.address, url.database)
-		}
-	case p.clouddriverConfig != nil:
-		account := p.clouddriverConfig.databaseUserPrefix()
-		text, user := p.clouddriverConfig.get(account+".jdbcUrl"), p.clouddriverConfig.get(account+".user")
-		url, err := parseJDBC(text.text)
-		switch {
-		case p.clouddriverConfig.err != nil:
-			return fmt.Errorf("%w; pass --database-dsn %s", p.clouddriverConfig.err, dsnFormat)
-		case text.text == "":
-			return invalidOptionf("cannot detect the database: %s.jdbcUrl is not set in %s; pass --database-dsn %s", account,
-				p.configSource, dsnFormat)
-		case err != nil:
-			return invalidOptionf("cannot detect the database: %s.jdbcUrl in %s %v; pass --database-dsn %s", account,
-				text.origin, err, dsnFormat)
-		case cmp.Or(user.text, url.parameters.Get("user")) == "" || isEncrypted(user.text):
-			return invalidOptionf("cannot detect the database user from %s.user; pass --database-dsn %s", account, dsnFormat)
-		}
-		d.dsn = url.dsn(user.text)
-		p.recordSetting("Database", d.dsn, account+" of "+text.origin)
-		if account != "sql.migration" {
-			p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
-		}
-	default:
-		host := "mysql"
-		if p.installMethod == Kustomize {
-			host = "mariadb" // Every release of spinnaker-kustomize names its database Service "mariadb".
-		}
-		d.dsn = "clouddriver_migrate@tcp(" + host + ":" + mysqlPort + ")/clouddriver"
-		p.recordDefault("Database", d.dsn, "--database-dsn")
-	}
-	return nil
-}
-
 // isEncrypted reports whether a value refers to one of Spinnaker's secret engines, such as S3 or Vault.
 func isEncrypted(value string) bool {
 	return strings.HasPrefix(value, "encrypted:") || strings.HasPrefix(value, "encryptedFile:") ||
@@ -217,8 +173,8 @@ func (p *plan) resolvePassword() (err error) {
 	return err
 }
 
-func dsnUser(dsn string) string {
-	user, _, _ := strings.Cut(dsn, "@tcp(")
+func dsnUser(text string) string {
+	user, _, _ := strings.Cut(text, "@tcp(")
 	return user
 }
 
@@ -229,11 +185,11 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 		p.clouddriverConfig.defaultPoolPrefix()} {
 		// Ignore unresolvable placeholders in the URL, which is not needed if the user passed --database-dsn.
 		c := p.clouddriverConfig.ignoringErrors()
-		url, err := parseJDBC(c.get(account + ".jdbcUrl").text)
-		if err != nil {
-			url = &jdbcURL{}
+		configuredUser, urlPassword := c.get(account+".user").text, ""
+		if url, err := dsn.Parse(c.get(account+".jdbcUrl").text, dsn.Settings{User: configuredUser}); err == nil {
+			configuredUser, urlPassword = url.Config.User, url.Config.Passwd
 		}
-		if cmp.Or(c.get(account+".user").text, url.parameters.Get("user")) != user {
+		if configuredUser != user {
 			continue
 		}
 		c = p.clouddriverConfig.ignoringErrors()
@@ -245,7 +201,7 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 			return springProperty{}, invalidOptionf("cannot read the database password: %s.password in %s is in one of Spinnaker's "+
 				"secret engines; %s", account, password.origin, passwordFlagsHint)
 		case password.text == "" && password.secret == nil:
-			return springProperty{text: url.parameters.Get("password"), origin: account + ".jdbcUrl"}, nil
+			return springProperty{text: urlPassword, origin: account + ".jdbcUrl"}, nil
 		}
 		return password, nil
 	}
@@ -289,6 +245,9 @@ func (p *plan) resolveCA() (err error) {
 	case p.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil:
 		d.caCertRef, err = p.referenceExistingSecret(setting, *p.previousBridge.secretKeyForFileVariable(caFileEnvVar),
 			previousBridgeSource)
+	case d.trustStoreOption != "":
+		p.warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
+			"Pass --database-ca-file with those CAs in PEM format.", d.trustStoreOption)
 	case strings.Contains(d.dsn, "tls=true"):
 		p.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
 			"Amazon RDS, pass --database-ca-file.")
@@ -326,18 +285,18 @@ func (p *plan) referenceExistingSecret(setting string, ref secretKeyRef, source 
 // proxy in Clouddriver's pod, which other pods cannot reach. If the address was detected for standalone bridges,
 // checkDatabaseHost returns an error. Otherwise, it adds a warning.
 func (p *plan) checkDatabaseHost() error {
-	dsn, err := mysql.ParseDSN(p.database.dsn)
+	cfg, err := mysql.ParseDSN(p.database.dsn)
 	if err != nil {
 		return invalidOptionf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
 	}
-	host, _, _ := net.SplitHostPort(dsn.Addr)
+	host, _, _ := net.SplitHostPort(cfg.Addr)
 	switch {
 	case host != "localhost" && !net.ParseIP(host).IsLoopback():
 	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
 		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
-			"--database-dsn with an address that other pods can reach", dsn.Addr)
+			"--database-dsn with an address that other pods can reach", cfg.Addr)
 	default:
-		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", dsn.Addr)
+		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", cfg.Addr)
 	}
 	return nil
 }

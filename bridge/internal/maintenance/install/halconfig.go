@@ -1,15 +1,13 @@
 package install
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 )
 
 // halyardConfig is a Halyard configuration, read from Halyard's directory or from a SpinnakerService.
@@ -73,28 +71,22 @@ func readHalyardDirectory(directory string) (*halyardConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &halyardConfig{document: document, deploymentName: cmp.Or(scalarAt(rootNode(document), "currentDeployment"),
-		"default"),
-		profiles: map[string]profileFile{}, serviceSettings: map[string]*yaml.Node{}}
-	h.deployment = findItem(nodeAt(rootNode(document), "deploymentConfigurations"), h.deploymentName)
-	if h.deployment == nil || !filepath.IsLocal(h.deploymentName) {
-		return nil, fmt.Errorf("%s has no deployment %q in deploymentConfigurations; %s", file, h.deploymentName, baseFlagHint)
+	h := &halyardConfig{document: document, profiles: map[string]profileFile{},
+		serviceSettings: map[string]*yaml.Node{}}
+	if h.deploymentName, h.deployment, err = profile.HalyardDeployment(file, rootNode(document)); err != nil {
+		return nil, fmt.Errorf("%w; %s", err, baseFlagHint)
 	}
-	profiles := filepath.Join(directory, h.deploymentName, "profiles")
-	found, err := os.ReadDir(profiles)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	profiles, err := profile.HalyardProfileFiles(directory, h.deploymentName)
+	if err != nil {
 		return nil, err
 	}
-	for _, entry := range found {
-		name := entry.Name()
-		if file := filepath.Join(profiles, name); isFile(file) &&
-			(strings.HasPrefix(name, "clouddriver") || strings.HasPrefix(name, "spinnaker")) {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				return nil, err
-			}
-			h.profiles[name] = profileFile{content, h.deploymentName + "/profiles/" + name}
+	for _, file := range profiles {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
 		}
+		name := filepath.Base(file)
+		h.profiles[name] = profileFile{content, h.deploymentName + "/profiles/" + name}
 	}
 	for _, service := range append(splitClouddriverServices(), "clouddriver") {
 		if file := filepath.Join(directory, h.deploymentName, "service-settings", service+".yml"); isFile(file) {
@@ -123,28 +115,4 @@ func readUserDocument(file string) (*yaml.Node, error) {
 		return nil, fmt.Errorf("%s has several YAML documents; combine them into one", file)
 	}
 	return documents[0], nil
-}
-
-// readSpinnakerService converts a SpinnakerService to the Halyard configuration that the Spinnaker Operator derives
-// from it.
-func readSpinnakerService(service *yaml.Node) (*halyardConfig, error) {
-	config := nodeAt(service, "spec", "spinnakerConfig")
-	h := &halyardConfig{deployment: nodeAt(config, "config"), profiles: map[string]profileFile{},
-		serviceSettings: map[string]*yaml.Node{}}
-	for name, file := range mappingEntries(nodeAt(config, "files")) {
-		if profile, ok := strings.CutPrefix(name, "profiles__"); ok {
-			h.profiles[profile] = profileFile{[]byte(file.Value), "file " + name + " of the SpinnakerService"}
-		}
-	}
-	for name, profile := range mappingEntries(nodeAt(config, "profiles")) {
-		content, err := yaml.Marshal(cloneNode(profile))
-		if err != nil {
-			return nil, err
-		}
-		h.profiles[name+"-local.yml"] = profileFile{content, "profile " + name + " of the SpinnakerService"}
-	}
-	for name, settings := range mappingEntries(nodeAt(config, "service-settings")) {
-		h.serviceSettings[name] = settings
-	}
-	return h, nil
 }

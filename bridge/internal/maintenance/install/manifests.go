@@ -295,8 +295,13 @@ func (p *plan) addRootKustomization(files fileSet) error {
 		// directory.
 		files[copiedBaseFile] = &outputFile{rawContent: p.base.spinnakerServiceYAML, isSensitive: true}
 		setKey(outer.root(), "resources", listNode(copiedBaseFile))
-		p.warn("The output has a copy of %s. After you change that file, copy it to %s again.", p.BasePath,
-			p.outputPath(copiedBaseFile))
+		if p.base.isRewritten {
+			p.warn("The output has a copy of %s that was converted for kustomize. Make later changes in %s.",
+				p.BasePath, p.outputPath(copiedBaseFile))
+		} else {
+			p.warn("The output has a copy of %s. After you change that file, copy it to %s again.", p.BasePath,
+				p.outputPath(copiedBaseFile))
+		}
 	default:
 		relative, err := relativePath(p.OutputDir, p.base.path)
 		if err != nil {

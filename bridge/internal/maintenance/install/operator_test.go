@@ -97,3 +97,28 @@ func TestOperator_RunsStandaloneBridges(t *testing.T) {
 		t.Error("the output has the sidecar's Service")
 	}
 }
+
+func TestOperator_AcceptsKubectlOutputWithAStringProfile(t *testing.T) {
+	base := writeTree(t, t.TempDir(), map[string]string{"service.yml": fmt.Sprintf(`apiVersion: v1
+kind: List
+items:
+- apiVersion: spinnaker.io/v1alpha2
+  kind: SpinnakerService
+  metadata: {name: spinnaker, namespace: delivery, resourceVersion: "4711"}
+  spec: {spinnakerConfig: {profiles: {clouddriver: %q}}}
+`, sqlProfile)})
+	objects := run(t, Options{BasePath: filepath.Join(base, "service.yml")}).build()
+	service := objects.find(spinnakerServiceKind, "spinnaker")
+	expectContains(t, toYAML(t, service), "cd_migrate", "Fairlead.Bridge")
+	expectEqual(t, "resourceVersion", service.GetResourceVersion(), "")
+	bridge := findContainer(applyPatches(t, objects), bridgeContainerName)
+	expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "cd_migrate@tcp(db.internal:3307)/cd")
+}
+
+// A bridge rejects tls=preferred together with a CA file.
+func TestOperator_VerifiesTheDatabaseIfACAIsGiven(t *testing.T) {
+	objects := run(t, Options{BasePath: spinnakerServiceFile(t), DatabaseDSN: "jdbc:mysql://writer/cd",
+		DatabaseCASecret: "rds/ca.pem"}).build()
+	bridge := findContainer(applyPatches(t, objects), bridgeContainerName)
+	expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "cd_migrate@tcp(writer:3306)/cd?tls=true")
+}

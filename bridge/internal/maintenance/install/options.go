@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -56,6 +56,7 @@ type Options struct {
 	ServiceAnnotations       []string
 
 	DatabaseDSN            string
+	DatabaseUser           string
 	DatabasePasswordFile   string
 	DatabasePasswordSecret string
 	DatabaseCAFile         string
@@ -139,12 +140,15 @@ func (o *Options) validateAgentAccess() error {
 
 func (o *Options) validateDatabase() error {
 	if o.DatabaseDSN != "" {
-		// Keep the DSN out of error messages, because it may contain a password.
-		switch dsn, err := mysql.ParseDSN(o.DatabaseDSN); {
-		case err == nil && dsn.Passwd != "" && !strings.Contains(o.DatabaseDSN, "://"):
+		// The user may be detected later, so any name will do.
+		connection, err := dsn.Parse(o.DatabaseDSN, dsn.Settings{User: cmp.Or(o.DatabaseUser, defaultDatabaseUser)})
+		switch {
+		case err != nil:
+			return invalidOptionf("--database-dsn: %v", err)
+		case connection.Config.Passwd != "":
 			return invalidOptionf("--database-dsn: must not contain a password; " + passwordFlagsHint)
-		case err != nil || dsn.Passwd != "" || dsn.User == "" || dsn.DBName == "" || dsn.Net != "tcp":
-			return invalidOptionf("--database-dsn: invalid DSN; use the format %s", dsnFormat)
+		case connection.Config.Net != "tcp":
+			return invalidOptionf("--database-dsn: must have a TCP address; use the format %s", dsn.Formats)
 		}
 	}
 	references := map[string]string{"password": o.DatabasePasswordSecret, "ca": o.DatabaseCASecret}

@@ -4,15 +4,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-sql-driver/mysql"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 )
 
 const previousBridgeSource = "the installed bridge"
 
 // The environment variables of the bridge that depend on the installation.
 const (
+	databaseUserEnvVar     = "FAIRLEAD_DATABASE_USER"
 	dsnEnvVar              = "FAIRLEAD_DATABASE_DSN"
 	passwordFileEnvVar     = "FAIRLEAD_DATABASE_PASSWORD_FILE"
 	caFileEnvVar           = "FAIRLEAD_DATABASE_CA_FILE"
@@ -62,10 +64,11 @@ func (b *previousBridge) envValue(name string) string {
 
 // dsn returns the bridge's DSN, or "" if the DSN contains a password and therefore must not be copied.
 func (b *previousBridge) dsn() string {
-	if dsn, err := mysql.ParseDSN(b.envValue(dsnEnvVar)); err != nil || dsn.Passwd != "" {
+	connection, err := dsn.Parse(b.envValue(dsnEnvVar), dsn.Settings{User: b.envValue(databaseUserEnvVar)})
+	if err != nil || connection.Config.Passwd != "" {
 		return ""
 	}
-	return b.envValue(dsnEnvVar)
+	return connection.DSN
 }
 
 // secretKeyForFileVariable reads a file path from the named environment variable, and returns the Secret key that is

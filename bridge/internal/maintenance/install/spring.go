@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
@@ -189,7 +190,7 @@ func (c *springConfig) ignoringErrors() *springConfig {
 	return &copied
 }
 
-func (c *springConfig) isTrue(key string) bool { return strings.EqualFold(c.get(key).text, "true") }
+func (c *springConfig) isTrue(key string) bool { return profile.IsTrue(c.get(key).text) }
 
 // getWithoutReadingSecret is like get, but if the whole value comes from a Secret, it returns only the reference to
 // that Secret.

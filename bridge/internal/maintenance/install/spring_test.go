@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -66,25 +65,5 @@ merged.user: inactive
 		probe := config.ignoringErrors()
 		probe.get(key)
 		expectContains(t, fmt.Sprint(probe.err), want)
-	}
-}
-
-func TestParseJDBC_ConvertsToADSN(t *testing.T) {
-	for url, want := range map[string]string{
-		"jdbc:mysql://db/cd":                                           "u@tcp(db:3306)/cd?tls=preferred",
-		"jdbc:mariadb://[::1]:3307/cd?sslMode=disable":                 "u@tcp([::1]:3307)/cd",
-		"jdbc:mysql:replication://writer,reader/cd?sslMode=REQUIRED":   "u@tcp(writer:3306)/cd?tls=skip-verify",
-		"jdbc:aws-wrapper:mysql://db:3306/cd?sslMode=VERIFY_IDENTITY":  "u@tcp(db:3306)/cd?tls=true",
-		"jdbc:mysql://db/cd?useSSL=true&verifyServerCertificate=true":  "u@tcp(db:3306)/cd?tls=true",
-		"jdbc:mysql:///cd?socketFactory=com.google.cloud.sql.Whatever": "connects through a socketFactory",
-		"jdbc:mysql://u:secret@db/cd":                                  "has no valid HOST:PORT",
-		"jdbc:mysql://db":                                              "is not in the format",
-	} {
-		parsed, err := parseJDBC(url)
-		if err == nil {
-			expectEqual(t, url, parsed.dsn("u"), want)
-		} else if !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%s: %v, want %s", url, err, want)
-		}
 	}
 }

@@ -1,0 +1,106 @@
+package dsn
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// These are the values of the Go driver's tls parameter, from the weakest to the strongest.
+const (
+	tlsDisabled  = "false"
+	tlsPreferred = "preferred"
+	tlsRequired  = "skip-verify"
+	tlsVerified  = "true"
+)
+
+// tlsOptions are the known TLS options of Connector/J and the MariaDB driver.
+var tlsOptions = []string{
+	"sslMode", "useSSL", "requireSSL", "verifyServerCertificate", "trustServerCertificate",
+	"disableSslHostnameVerification", "tlsVersions", "enabledTLSProtocols", "enabledSslProtocolSuites",
+	"trustCertificateKeyStoreUrl", "trustCertificateKeyStoreType", "trustCertificateKeyStorePassword",
+	"trustStore", "trustStoreType", "trustStorePassword", "serverSslCert", "fallbackToSystemTrustStore",
+	"fallbackToSystemKeyStore", "clientCertificateKeyStoreType", "clientCertificateKeyStorePassword",
+	"keyStoreType", "keyStorePassword",
+}
+
+// tlsNamePattern matches the names of options that may concern TLS, such as a misspelled sslMode.
+var tlsNamePattern = regexp.MustCompile(`(?i)ssl|tls|cert|keystore|truststore|caFile`)
+
+// sslModes maps the values of sslMode in both JDBC drivers to the Go driver's. The Go driver cannot verify the CA
+// without the host name, so VERIFY_CA becomes stricter.
+var sslModes = map[string]string{
+	"disabled": tlsDisabled, "disable": tlsDisabled, "false": tlsDisabled, "preferred": tlsPreferred,
+	"required": tlsRequired, "trust": tlsRequired,
+	"verify_ca": tlsVerified, "verify_identity": tlsVerified, "verify_full": tlsVerified, "true": tlsVerified,
+}
+
+func (c *Connection) applyTLS(o options, settings Settings, d driver, defaultMode string) error {
+	mode, err := o.tlsMode(d)
+	if err != nil {
+		return err
+	}
+	cfg := c.Config
+	switch {
+	case cfg.TLSConfig != "" && mode != "" && mode != cfg.TLSConfig:
+		return fmt.Errorf("tls=%s conflicts with the JDBC options for TLS; remove one of them", cfg.TLSConfig)
+	case cfg.TLSConfig != "":
+	case settings.HasCA:
+		cfg.TLSConfig = tlsVerified
+	case cmp.Or(mode, defaultMode) != tlsDisabled:
+		cfg.TLSConfig = cmp.Or(mode, defaultMode)
+	}
+	if cfg.TLSConfig == "" || cfg.TLSConfig == tlsDisabled {
+		return nil
+	}
+	for _, name := range []string{"tlsVersions", "enabledTLSProtocols", "enabledSslProtocolSuites"} {
+		if versions := o.get(name); strings.Contains(versions, "1.3") && !strings.Contains(versions, "1.2") {
+			return fmt.Errorf("the option %s excludes TLS 1.2, which a bridge accepts; remove the option, and "+
+				"require TLS 1.3 on the server", name)
+		}
+	}
+	for _, name := range []string{"trustCertificateKeyStoreUrl", "trustStore", "serverSslCert"} {
+		if o.get(name) != "" && cfg.TLSConfig == tlsVerified && !settings.HasCA {
+			c.TrustStoreOption = name
+		}
+	}
+	return nil
+}
+
+// tlsMode returns the Go driver's equivalent of the TLS options, or "" if they select no mode. As in both JDBC
+// drivers, sslMode overrides the older options. If the older options contradict each other, the strongest applies.
+func (o options) tlsMode(d driver) (string, error) {
+	if o.has("sslMode") {
+		mode := sslModes[strings.ReplaceAll(strings.ToLower(o.get("sslMode")), "-", "_")]
+		if mode == "" {
+			return "", errors.New("the option sslMode must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or " +
+				"VERIFY_IDENTITY (for MariaDB: disable, trust, verify-ca or verify-full)")
+		}
+		return mode, nil
+	}
+	enabled := map[string]bool{}
+	for _, name := range []string{"useSSL", "requireSSL", "verifyServerCertificate", "trustServerCertificate"} {
+		switch strings.ToLower(o.get(name)) {
+		case "true", "yes", "1", "": // The MariaDB driver treats an option without a value as true.
+			enabled[name] = o.has(name)
+		case "false", "no", "0":
+		default:
+			return "", fmt.Errorf("the option %s must be true or false", name)
+		}
+	}
+	// With useSSL=true, the MariaDB driver verifies the server, but Connector/J 8 does not even require TLS.
+	isStrict := enabled["useSSL"] && d == mariaDB
+	switch {
+	case enabled["verifyServerCertificate"], isStrict && !enabled["trustServerCertificate"]:
+		return tlsVerified, nil
+	case enabled["requireSSL"], isStrict:
+		return tlsRequired, nil
+	case enabled["useSSL"]:
+		return tlsPreferred, nil
+	case o.has("useSSL"):
+		return tlsDisabled, nil
+	}
+	return "", nil
+}

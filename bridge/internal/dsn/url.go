@@ -1,0 +1,127 @@
+package dsn
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+const defaultPort = "3306"
+
+// driver is a JDBC driver. The drivers differ in how they decode a URL, and in the meaning of useSSL.
+type driver int
+
+const (
+	connectorJ driver = iota
+	mariaDB
+)
+
+var (
+	// schemePattern matches the schemes of Connector/J, the MariaDB driver, and drivers that wrap them. The last part
+	// is an optional mode, such as "replication" or "aurora".
+	schemePattern = regexp.MustCompile(
+		`^(?i)(?:jdbc:(?:aws-wrapper:|p6spy:|otel:|tracing:)?)?(mysql|mariadb)(?::[a-z-]+)?://`)
+	databasePattern = regexp.MustCompile(`^[\pL\pN_$-]+$`)
+	hostPattern     = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+func parseURL(text string, settings Settings) (*Connection, error) {
+	scheme := schemePattern.FindStringSubmatch(text)
+	if scheme == nil {
+		prefix := urlPrefixPattern.FindString(text)
+		if lower := strings.ToLower(prefix); strings.Contains(lower, "mysql") || strings.Contains(lower, "mariadb") ||
+			strings.Contains(lower, "secretsmanager") {
+			return nil, errors.New("this form of URL is not supported; use the format " + Formats)
+		}
+		return nil, fmt.Errorf("unsupported prefix %q; the bridge supports only MySQL and MariaDB, in the format %s",
+			prefix, Formats)
+	}
+	d := connectorJ
+	if strings.EqualFold(scheme[1], "mariadb") {
+		d = mariaDB
+	}
+	location, query, _ := strings.Cut(text[len(scheme[0]):], "?")
+	jdbc, err := parseOptions(query, d)
+	if err != nil {
+		return nil, err
+	}
+	// Check the options first, because a URL with a socket factory has no host.
+	if err := jdbc.checkSupported(); err != nil {
+		return nil, err
+	}
+	authority, database, _ := strings.Cut(location, "/")
+	hosts := strings.Split(authority, ",")
+	c := &Connection{Config: mysql.NewConfig(), HasSeveralHosts: len(hosts) > 1}
+	if err := setHost(c.Config, hosts[0]); err != nil {
+		return nil, err
+	}
+	if !databasePattern.MatchString(database) {
+		return nil, errors.New("the URL has no valid database name; use the format " + Formats)
+	}
+	c.Config.DBName = database
+	if err := c.apply(jdbc, settings, d, tlsPreferred); err != nil {
+		return nil, err
+	}
+	if c.Config.User == "" {
+		return nil, ErrNoUser
+	}
+	return c, nil
+}
+
+// setHost sets the address and the credentials from text in the format [USER[:PASSWORD]@]HOST[:PORT].
+func setHost(cfg *mysql.Config, text string) error {
+	if at := strings.LastIndexByte(text, '@'); at >= 0 {
+		user, password, _ := strings.Cut(text[:at], ":")
+		var userErr, passwordErr error
+		cfg.User, userErr = url.PathUnescape(user)
+		cfg.Passwd, passwordErr = url.PathUnescape(password)
+		if userErr != nil || passwordErr != nil {
+			return errInvalidEscape
+		}
+		text = text[at+1:]
+	}
+	if strings.Contains(text, "(") {
+		return errors.New("hosts in the format (host=HOST) are not supported; use HOST:PORT, and move the host's " +
+			"options to the end of the URL")
+	}
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.Trim(text, "[]"), defaultPort
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil ||
+		!hostPattern.MatchString(host) && net.ParseIP(host) == nil {
+		return errors.New("the URL has no valid HOST:PORT; replace any placeholders, and percent-encode special " +
+			"characters in a password")
+	}
+	cfg.Net, cfg.Addr = "tcp", net.JoinHostPort(host, port)
+	return nil
+}
+
+var errInvalidEscape = errors.New("the URL has an invalid percent-encoding; write a percent sign as %25")
+
+// parseOptions parses the part of a URL that follows the question mark.
+func parseOptions(query string, d driver) (options, error) {
+	parsed := options{}
+	for pair := range strings.SplitSeq(strings.ReplaceAll(query, "&amp;", "&"), "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		if name = strings.TrimSpace(name); name == "" {
+			continue
+		}
+		if d == connectorJ { // The MariaDB driver does not decode values.
+			var err error
+			if value, err = url.QueryUnescape(value); err != nil {
+				return nil, errInvalidEscape
+			}
+		}
+		if err := parsed.add(name, value); err != nil {
+			return nil, err
+		}
+	}
+	return parsed, nil
+}

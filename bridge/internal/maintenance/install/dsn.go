@@ -1,0 +1,124 @@
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
+)
+
+// defaultDatabaseUser is the migration user in Spinnaker's guide to the SQL cache.
+const defaultDatabaseUser = "clouddriver_migrate"
+
+// resolveDSN selects the bridges' database from the flags, the installed bridge, Clouddriver's settings or the default.
+func (p *plan) resolveDSN() error {
+	switch {
+	case p.DatabaseDSN != "":
+		settings := p.dsnSettings()
+		connection, err := dsn.Parse(p.DatabaseDSN, settings)
+		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.Config.User == "" {
+			if settings.User = p.clouddriverUser(); settings.User == "" {
+				return invalidOptionf("--database-dsn: has no user; pass --database-user, or use the format %s",
+					dsnFormat)
+			}
+		}
+		return p.setDSN(p.DatabaseDSN, settings, "--database-dsn")
+	case p.previousBridge.dsn() != "":
+		text, settings := p.previousBridge.dsn(), p.dsnSettings()
+		if settings.HasCA { // An earlier run may have detected a weaker mode, which a bridge rejects with a CA file.
+			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
+		}
+		if err := p.setDSN(text, settings, previousBridgeSource); err != nil {
+			return err
+		}
+		c := p.clouddriverConfig.ignoringErrors()
+		url, err := dsn.Parse(c.get(c.databaseUserPrefix()+".jdbcUrl").text, dsn.Settings{User: defaultDatabaseUser})
+		if err == nil && !strings.Contains(p.database.dsn, "("+url.Config.Addr+")/"+url.Config.DBName) {
+			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
+				"--database-dsn.", url.Config.Addr, url.Config.DBName)
+		}
+		return nil
+	case p.clouddriverConfig != nil:
+		return p.detectDSN()
+	}
+	host := "mysql"
+	if p.installMethod == Kustomize {
+		host = "mariadb" // Every release of spinnaker-kustomize names its database Service "mariadb".
+	}
+	p.database.dsn = cmp.Or(p.DatabaseUser, defaultDatabaseUser) + "@tcp(" + host + ":3306)/clouddriver"
+	p.recordDefault("Database", p.database.dsn, "--database-dsn")
+	return nil
+}
+
+// dsnSettings returns the parts of the connection that come from flags or from the installed bridge.
+func (p *plan) dsnSettings() dsn.Settings {
+	return dsn.Settings{User: p.DatabaseUser, HasCA: p.DatabaseCAFile != "" || p.DatabaseCASecret != "" ||
+		p.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil}
+}
+
+// clouddriverUser returns the database user in Clouddriver's settings, or "" if it cannot be read.
+func (p *plan) clouddriverUser() string {
+	if p.clouddriverConfig == nil {
+		return ""
+	}
+	c := p.clouddriverConfig.ignoringErrors()
+	if user := c.get(c.databaseUserPrefix() + ".user").text; c.err == nil && !isEncrypted(user) {
+		return user
+	}
+	return ""
+}
+
+// detectDSN takes the database from Clouddriver's JDBC URL.
+func (p *plan) detectDSN() error {
+	c, settings := p.clouddriverConfig, p.dsnSettings()
+	account := c.databaseUserPrefix()
+	url := c.get(account + ".jdbcUrl")
+	if settings.User == "" {
+		settings.User = c.get(account + ".user").text
+	}
+	_, err := dsn.Parse(url.text, settings)
+	switch {
+	case c.err != nil:
+		return fmt.Errorf("%w; pass --database-dsn %s", c.err, dsnFormat)
+	case url.text == "":
+		return invalidOptionf("cannot detect the database: %s.jdbcUrl is not set in %s; pass --database-dsn %s",
+			account, p.configSource, dsnFormat)
+	case isEncrypted(url.text):
+		return invalidOptionf("cannot detect the database: %s.jdbcUrl in %s is in one of Spinnaker's secret engines; "+
+			"pass --database-dsn %s", account, url.origin, dsnFormat)
+	case errors.Is(err, dsn.ErrNoUser) || isEncrypted(settings.User):
+		return invalidOptionf("cannot detect the database user from %s.user; pass --database-user", account)
+	case err != nil:
+		return invalidOptionf("cannot detect the database: %s.jdbcUrl in %s: %v; pass --database-dsn %s", account,
+			url.origin, err, dsnFormat)
+	}
+	if account != "sql.migration" {
+		p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
+	}
+	return p.setDSN(url.text, settings, account+" of "+url.origin)
+}
+
+// setDSN sets the bridges' DSN from a DSN or JDBC URL. It leaves out the password, which belongs in a Secret.
+func (p *plan) setDSN(text string, settings dsn.Settings, source string) error {
+	connection, err := dsn.Parse(text, settings)
+	if errors.Is(err, dsn.ErrCAConflict) {
+		return invalidOptionf("the database CA %v (%s); pass --database-dsn without the tls parameter", err, source)
+	}
+	if err != nil {
+		return invalidOptionf("%s: %v", source, err)
+	}
+	d := &p.database
+	d.dsn, d.trustStoreOption = connection.DSN, connection.TrustStoreOption
+	if cfg := connection.Config; cfg.Passwd != "" {
+		cfg.Passwd = ""
+		d.dsn = cfg.FormatDSN()
+	}
+	if connection.HasSeveralHosts {
+		p.warn("The JDBC URL lists several hosts, but bridges connect only to %s. If that address does not follow the "+
+			"writer after a failover, pass --database-dsn.", connection.Config.Addr)
+	}
+	p.recordSetting("Database", d.dsn, source)
+	return nil
+}

@@ -1,0 +1,55 @@
+package store
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// Server errors that reject a new connection.
+const (
+	errUnknownDatabase   = 1049 // ER_BAD_DB_ERROR
+	errHostBlocked       = 1129 // ER_HOST_IS_BLOCKED
+	errHostNotAllowed    = 1130 // ER_HOST_NOT_PRIVILEGED
+	errUnknownVariable   = 1193 // ER_UNKNOWN_SYSTEM_VARIABLE
+	errWrongVariable     = 1231 // ER_WRONG_VALUE_FOR_VAR
+	errInsecureTransport = 3159 // ER_SECURE_TRANSPORT_REQUIRED
+)
+
+// IsUnreachable reports whether no response came from the database. Unlike IsUnavailable, it returns false for every
+// error that the server sent, including a TLS alert.
+func IsUnreachable(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); errorNumber(err) != 0 || ok && op.Op == "remote error" {
+		return false
+	}
+	_, isNetworkError := errors.AsType[net.Error](err)
+	return isNetworkError || errors.Is(err, context.Canceled) || errors.Is(err, driver.ErrBadConn) ||
+		errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// IsTLSUnsupported reports whether the DSN requires TLS and the server does not offer it.
+func IsTLSUnsupported(err error) bool { return errors.Is(err, mysql.ErrNoTLS) }
+
+// SuggestFix returns advice for an error with which the server responded to a new connection.
+func SuggestFix(err error) string {
+	switch errorNumber(err) {
+	case errUnknownVariable, errWrongVariable, errSyntax:
+		return "correct or remove the parameter in database.dsn; a parameter that is not a known driver or JDBC " +
+			"option is sent to the server as a system variable"
+	case errUnknownDatabase:
+		return "set the database name in database.dsn to the one in Clouddriver's jdbcUrl"
+	case errInsecureTransport:
+		return "set database.caFile to the database's CA bundle, which enables TLS"
+	case errTooManyConnections, errTooManyUserConnections:
+		return "raise max_connections or max_user_connections on the server, or lower database.maxConnections"
+	case errHostNotAllowed:
+		return "allow the database user to connect from this host"
+	case errHostBlocked:
+		return "flush the server's host cache, and check that no probe opens connections without logging in"
+	}
+	return "check that database.dsn points to MySQL or MariaDB, and look for the cause in the server's log"
+}
