@@ -21,8 +21,8 @@ import org.slf4j.LoggerFactory;
 final class SelfCheck {
   static final String UNSUPPORTED_RELEASE_FIX =
       "upgrade Fairlead, or use a Spinnaker release that docs/tested.md lists";
-  /** No account can have this executable, because account names cannot contain a colon. */
-  private static final String EXECUTABLE = AgentJobExecutor.SCHEME + "fairlead:self-check";
+  /** No account can have this executable, because account names cannot contain a slash. */
+  private static final String EXECUTABLE = AgentJobExecutor.SCHEME + "fairlead/self-check";
   /** The temporary account has the fields that the bridge sets for every account. */
   static final Map<String, Object> ACCOUNT_DEFINITION = Map.of("name", "fairlead-self-check",
       "kubectlExecutable", EXECUTABLE, "serviceAccount", true, "cacheThreads", 0, "checkPermissionsOnStartup", false,
