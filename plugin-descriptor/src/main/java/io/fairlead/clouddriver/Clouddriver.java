@@ -81,12 +81,7 @@ final class Clouddriver {
   private static final String RUN_JOB_DESCRIPTION = KUBERNETES + "description.job.KubernetesRunJobOperationDescription";
   /** Matches the line with which most Kubernetes operations begin their task log. Older releases omit the account. */
   private static final Pattern OPERATION_START =
-<<<<<<< HEAD
-      Pattern.compile("(?:Beginning|Starting) [a-z ]{1,40} in account (\\S+) ?\\.\\.\\.");
-=======
       Pattern.compile("(?:Beginning|Starting) [a-z ]{1,40} in account (.+?) ?\\.\\.\\.");
-  static final String HEALTH_INDICATOR = "org.springframework.boot.actuate.health.HealthIndicator";
->>>>>>> de9be667 (Accept the account names that Clouddriver serves)
   /** The name of the built-in Kubernetes provider. The bridge writes rows in the name of its caching agents. */
   static final String PROVIDER_NAME = "kubernetes";
 
