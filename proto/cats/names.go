@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
-	"unicode/utf16"
 )
 
 // MaximumTableNamespace is the maximum length of the sql.table-namespace setting. Clouddriver does not start with a
@@ -139,11 +138,15 @@ func shortenAgentName(agent string) string {
 // truncateUTF16 returns the whole characters within the first n UTF-16 code units of s. split reports whether the limit
 // falls inside the next character.
 func truncateUTF16(s string, n int) (prefix string, split bool) {
+	if len(s) <= n {
+		return s, false
+	}
 	for i, r := range s {
-		if utf16.RuneLen(r) > n {
+		units := utf16Length(string(r))
+		if units > n {
 			return s[:i], n > 0
 		}
-		n -= utf16.RuneLen(r)
+		n -= units
 	}
 	return s, false
 }

@@ -33,7 +33,7 @@ func TestDeclare_ReturnsPolicyOnlyIfAccepted(t *testing.T) {
 			DeclaringAgent: "agent"}}
 	}
 	verdicts, err := r.Declare(context.Background(), agent, allowAllScope{}, nil,
-		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "-"}})
+		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "a/b"}})
 	if err != nil || len(verdicts) != 3 {
 		t.Fatal(verdicts, err)
 	}
