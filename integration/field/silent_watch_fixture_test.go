@@ -172,8 +172,8 @@ func createMemberNamespace(t *testing.T, cluster *testenv.Cluster, name string) 
 func (n memberNamespace) apply(service, version string) string {
 	n.t.Helper()
 	result, err := n.client.CoreV1().Services(n.name).Patch(n.t.Context(), service, "application/apply-patch+yaml",
-		fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Service","spec":{"type":"ExternalName","externalName":%q}}`,
-			version), metav1.PatchOptions{FieldManager: "test"})
+		fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Service","metadata":{"name":%q},`+
+			`"spec":{"type":"ExternalName","externalName":%q}}`, service, version), metav1.PatchOptions{FieldManager: "test"})
 	must.NoError(n.t, err)
 	return result.ResourceVersion
 }

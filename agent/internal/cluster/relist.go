@@ -3,10 +3,13 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -95,24 +98,52 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 			failingSince = cmp.Or(failingSince, time.Now())
 		}
 		switch {
-		case listed, len(failures) > 0 && (ctx.Err() != nil || time.Since(failingSince) >= c.timing.relistFailureDelay):
+		case listed && len(failures) == 0:
+			return nil
+		case len(failures) > 0 && (ctx.Err() != nil || time.Since(failingSince) >= c.timing.relistFailureDelay):
 			return failures
 		case ctx.Err() != nil:
-			return []*linkv1.ListFailure{{Type: string(t),
-				Reason: "the list did not finish in time, and continues in the background; run the resync again with --kind"}}
+			return []*linkv1.ListFailure{{Type: string(t), Reason: "the list did not finish in time, and continues " +
+				"in the background; run the resync again with --kind"}}
+		case listed:
+			// An earlier failure ends only after the new watch has stayed open. If ctx ends, the next iteration
+			// returns.
+			_ = backoff.Sleep(ctx, relistPollInterval)
 		}
 	}
 }
 
-// currentFailures returns why the kind is not up to date, or nil if its last requests succeeded.
+// currentFailures returns why the kind is not up to date, or nil if its last requests succeeded. It includes the
+// failures that are too recent to be reported in the cluster info.
 func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure) {
 	status := s.snapshot()
-	if status.State != "live" && status.State != "listing" {
-		return []*linkv1.ListFailure{{Type: string(status.Kind), Reason: status.Error}}
+	for _, f := range c.infoCollector.failuresOfKind(status.Kind) {
+		failures = append(failures, f.toProto())
 	}
-	for _, namespace := range status.DeniedNamespaces {
-		failures = append(failures, &linkv1.ListFailure{Type: string(status.Kind), Namespace: namespace,
-			Reason: "access is forbidden"})
+	if len(failures) == 0 && status.State != "live" && status.State != "listing" {
+		// Rejected credentials, for example, are recorded for the whole account instead of the kind.
+		return []*linkv1.ListFailure{{Type: string(status.Kind),
+			Reason: truncate.Text(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}
 	}
 	return failures
+}
+
+// failuresOfKind returns the failures of the watch that caches kind t. If every namespace fails for the same cause, it
+// returns one failure without a namespace.
+func (f *infoCollector) failuresOfKind(t cats.Type) []listFailure {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for w, byNamespace := range f.listFailures.byWatch {
+		if w.kind != t || w.metadataOnly {
+			continue
+		}
+		failures := slices.SortedFunc(maps.Values(byNamespace), compareFailures)
+		if len(failures) == len(w.namespaces) &&
+			!slices.ContainsFunc(failures, func(other listFailure) bool { return other.cause != failures[0].cause }) {
+			failures[0].namespace = ""
+			return failures[:1]
+		}
+		return failures
+	}
+	return nil
 }

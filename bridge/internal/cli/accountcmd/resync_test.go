@@ -15,7 +15,8 @@ func TestResync_ReportsWhatWasNotCompared(t *testing.T) {
 		wantErr    bool
 	}{
 		"everything was listed": {&adminv1.ResyncAccountResponse{Groups: groups, Listed: true}, "in sync", false},
-		"the agent is old":      {&adminv1.ResyncAccountResponse{Groups: groups}, "only with the agent's records", false},
+		"the agent is old": {&adminv1.ResyncAccountResponse{Groups: groups},
+			"only with the agent's records", false},
 		"a list failed": {&adminv1.ResyncAccountResponse{Groups: groups, Listed: true,
 			ListFailures: []*adminv1.ListFailure{{Kind: "job", Namespace: "shop", Reason: "forbidden"}}},
 			"not listed in namespace shop: forbidden", true},
