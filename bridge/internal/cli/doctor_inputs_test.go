@@ -68,6 +68,7 @@ func TestDoctor_AcceptsSpinnakersFormats(t *testing.T) {
 		"comma in the path": writeTempFile(t, "a,b.yml", profile)}
 	for name, content := range map[string]string{
 		"mapping":           service,
+		"document for ro":   profile + "---\nspring.config.activate.on-profile: ro | ro-deck\nsql.enabled: false",
 		"block string":      head + "    profiles:\n      clouddriver: |" + indented,
 		"quoted string":     head + fmt.Sprintf("    files: {profiles__clouddriver-local.yml: %q}", profile),
 		"several documents": "apiVersion: v1\nkind: Namespace\n---\n" + service,
@@ -97,8 +98,9 @@ func TestDoctor_AcceptsSpinnakersFormats(t *testing.T) {
 	t.Run("ambiguous files", func(t *testing.T) {
 		for content, want := range map[string]string{
 			service + "\n---\n" + strings.Replace(service, "name: a", "name: b", 1): "several SpinnakerServices",
-			"apiVersion: v1\nkind: List\nitems: []":                                 "no SpinnakerService",
-			head + "    profiles: {clouddriver: [a]}":                               "x.yml:6: expected a YAML mapping",
+			"":                                      "no Clouddriver settings found",
+			"apiVersion: v1\nkind: List\nitems: []": "no SpinnakerService",
+			head + "    profiles: {clouddriver: [a]}": "x.yml:6: expected a YAML mapping",
 		} {
 			expect(t, flags+writeTempFile(t, "x.yml", content), cmdutil.ExitUsage, want)
 		}

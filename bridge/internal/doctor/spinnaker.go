@@ -40,11 +40,20 @@ func ReadProfile(name string, content []byte) (Profile, error) {
 			continue
 		}
 		for _, d := range embedded.Documents { // As in Spring, later documents override earlier ones.
-			p.addValues("", d, 0)
+			document := Profile{values: map[string]string{}}
+			document.addValues("", d, 0)
+			activation := append(document.getList("spring.config.activate.on-profile"),
+				document.getList("spring.profiles")...)
+			if !profile.IsSecondaryActivation(strings.Join(activation, ",")) {
+				p.addValues("", d, 0)
+			}
 		}
 	}
 	return p, profile.CheckSingleService(name, found)
 }
+
+// IsEmpty reports whether the profile has no settings.
+func (p Profile) IsEmpty() bool { return len(p.values) == 0 }
 
 func (p *Profile) addValues(path string, n *yaml.Node, depth int) {
 	if depth > maxProfileDepth || len(p.values) > maxProfileValues {

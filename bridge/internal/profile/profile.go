@@ -148,6 +148,17 @@ func comparePrecedence(a, b string) int {
 // file. The settings in such a file do not apply to the service that agents connect to.
 func IsForSecondaryService(name string) bool {
 	_, springProfile := splitName(name)
+	return isSecondaryProfile(springProfile)
+}
+
+// IsSecondaryActivation reports whether a document's spring.config.activate.on-profile expression, such as
+// "ro | ro-deck", selects only the read-only or caching services of a split Clouddriver.
+func IsSecondaryActivation(expression string) bool {
+	names := strings.FieldsFunc(expression, func(r rune) bool { return strings.ContainsRune(",| ", r) })
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !isSecondaryProfile(name) })
+}
+
+func isSecondaryProfile(springProfile string) bool {
 	return slices.Contains([]string{"ro", "ro-deck", "caching"}, strings.TrimSuffix(springProfile, "-local"))
 }
 

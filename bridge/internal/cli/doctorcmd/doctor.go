@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -155,6 +157,10 @@ func readProfiles(paths []string) (profiles []doctor.Profile, err error) {
 			}
 			profiles = append(profiles, p)
 		}
+	}
+	// An empty overlay is normal, but without any settings every finding would be false.
+	if len(paths) > 0 && !slices.ContainsFunc(profiles, func(p doctor.Profile) bool { return !p.IsEmpty() }) {
+		return nil, cmdutil.UsageErrorf("--profile: no Clouddriver settings found in %s", strings.Join(paths, ", "))
 	}
 	return profiles, nil
 }

@@ -296,7 +296,8 @@ func (p *plan) checkDatabaseHost() error {
 		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
 			"--database-dsn with an address that other pods can reach", cfg.Addr)
 	default:
-		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", cfg.Addr)
+		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.",
+			cfg.Addr)
 	}
 	return nil
 }

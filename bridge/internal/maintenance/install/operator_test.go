@@ -122,3 +122,8 @@ func TestOperator_VerifiesTheDatabaseIfACAIsGiven(t *testing.T) {
 	bridge := findContainer(applyPatches(t, objects), bridgeContainerName)
 	expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "cd_migrate@tcp(writer:3306)/cd?tls=true")
 }
+
+func TestParseUserYAML_NamesANoBreakSpace(t *testing.T) {
+	_, err := parseUserYAML("service.yml", []byte("a: b\nkind:\u00A0SpinnakerService\nc: d\n"))
+	expectContains(t, fmt.Sprint(err), "service.yml:2: the line contains a no-break space")
+}

@@ -43,6 +43,11 @@ func parseUserYAML(name string, content []byte) ([]*yaml.Node, error) {
 	}
 	documents, err := parseYAML(content)
 	if err != nil {
+		// Package textfile tolerates no-break spaces around keys, but kustomize and Halyard do not.
+		if before, _, found := bytes.Cut(content, []byte("\u00A0")); found {
+			return nil, fmt.Errorf("%s:%d: the line contains a no-break space; replace it with a regular space", name,
+				1+bytes.Count(before, []byte("\n")))
+		}
 		return nil, fmt.Errorf("%s is not valid YAML", name)
 	}
 	for _, document := range documents {
