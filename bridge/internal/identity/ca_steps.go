@@ -98,8 +98,8 @@ func (a *Authority) rollBack(now time.Time) (*Authority, error) {
 	previous := a.rollbackCA()
 	switch {
 	case len(a.PreviousPins()) == 0:
-		return nil, fmt.Errorf(`%w: there is no previous CA; a rollback is possible only between "fairlead ca activate" `+
-			`and "fairlead ca retire"`, ErrCARotationBlocked)
+		return nil, fmt.Errorf(`%w: there is no previous CA; a rollback is possible only `+
+			`between "fairlead ca activate" and "fairlead ca retire"`, ErrCARotationBlocked)
 	case previous == nil:
 		return nil, fmt.Errorf("%w: the key of the previous CA is no longer stored, because an older bridge ran a step "+
 			"of this rotation; give every agent the pin %s instead", ErrCARotationBlocked, a.Pin())

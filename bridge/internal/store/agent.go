@@ -93,7 +93,8 @@ func (s *Store) ConnectedAgents(ctx context.Context) ([]Agent, error) {
 // removed. The query scans the table.
 func (s *Store) DeclaringAgents(ctx context.Context) (map[string]string, error) {
 	agentsByAccount := map[string]string{}
-	err := s.eachRow(ctx, `SELECT name, agent FROM fairlead_account WHERE NOT removing`, nil, func(rows *sql.Rows) error {
+	const query = `SELECT name, agent FROM fairlead_account WHERE NOT removing`
+	err := s.eachRow(ctx, query, nil, func(rows *sql.Rows) error {
 		var account, agent string
 		err := rows.Scan(&account, &agent)
 		agentsByAccount[account] = agent

@@ -183,8 +183,8 @@ func (t *Manager) assessPlugins(tokens []store.Token, step identity.RotationStep
 		// Plugin certificates last a year by default and are not renewed automatically.
 		case step == identity.StepFinish && time.UnixMilli(token.CreatedAt).Before(activatedAt):
 			client.State = NotReady
-			client.Reason = `was issued by the previous CA; create a new certificate with "fairlead plugin certificate", ` +
-				`then run "fairlead token revoke ` + token.ID + `"`
+			client.Reason = `was issued by the previous CA; create a new certificate with ` +
+				`"fairlead plugin certificate", then run "fairlead token revoke ` + token.ID + `"`
 		case step == identity.StepFinish:
 			client.State, client.Reason = Ready, "was issued by the active CA"
 		case t.customPluginCert != nil:
