@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -35,6 +38,8 @@ type connection struct {
 	closing          bool
 	accepted         bool
 	disconnectAction link.Disconnect
+	// isReasonProvisional is set if the error of another stream may replace closeReason. See failStream.
+	isReasonProvisional bool
 }
 
 const (
@@ -171,11 +176,21 @@ func (c *connection) fail(err error) {
 }
 
 // failStream is like fail, for an error that a stream's reader received.
+//
+// If a load balancer cuts one stream, the bridge closes the other two, and their readers often report first. An
+// interruption therefore replaces a reason that only states that the bridge ended the session.
 func (c *connection) failStream(activity *streamActivity, err error) {
-	if reason := activity.explainInterruption(err); reason != "" {
-		err = errors.New(reason)
+	interruption := activity.explainInterruption(err)
+	c.mu.Lock()
+	switch {
+	case interruption != "" && (c.closeReason == "" || c.isReasonProvisional):
+		c.closeReason, c.isReasonProvisional = interruption, false
+	case c.closeReason == "":
+		c.closeReason = explainError(err)
+		c.isReasonProvisional = errors.Is(err, io.EOF) || status.Code(err) == codes.Unavailable
 	}
-	c.fail(err)
+	c.mu.Unlock()
+	c.cancel()
 }
 
 // close closes the connection after the session stream's writer has sent the remaining frames.

@@ -67,6 +67,28 @@ func TestSession_ExplainsConnectionThatBalancerCloses(t *testing.T) {
 	a.expectProblem("the connection to the bridge was lost after", "maximum connection age")
 }
 
+func TestFailStream_ReportsCutStreamInAnyOrder(t *testing.T) {
+	cut := status.Error(codes.Internal, "stream terminated by RST_STREAM with error code: INTERNAL_ERROR")
+	ended := status.Error(codes.Unavailable, "the session has ended")
+	for _, c := range []struct {
+		errs []error
+		want string
+	}{
+		{[]error{cut, ended, io.EOF}, "stream was cut"},
+		{[]error{ended, io.EOF, cut}, "stream was cut"},
+		{[]error{io.EOF, cut, ended}, "stream was cut"},
+		{[]error{status.Error(codes.Unauthenticated, "revoked"), cut}, "revoked"},
+	} {
+		conn := &connection{cancel: func() {}}
+		for _, err := range c.errs {
+			conn.failStream(newStreamActivity("inventory"), err)
+		}
+		if got := conn.failureReason(); !strings.Contains(got, c.want) {
+			t.Errorf("%v: %s", c.errs, got)
+		}
+	}
+}
+
 func TestResult_ExplainsSilence(t *testing.T) {
 	for accepted, want := range map[bool]string{false: "buffers the stream", true: "idle timeout"} {
 		c := &connection{accepted: accepted, closing: true,
