@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -213,5 +215,19 @@ func TestListFailure_ReportsKindOfUnavailableAPIService(t *testing.T) {
 	f.run()
 	if problem := f.awaitFailures("Widget.down.example.com/").GetProblem(); !strings.Contains(problem, "is unavailable") {
 		t.Errorf("the problem %q does not name the cause", problem)
+	}
+}
+
+func TestListFailureSet_BoundsReportAndCoversOmittedEntries(t *testing.T) {
+	set := listFailureSet{byWatch: map[*kindWatch]map[string]listFailure{}}
+	for i := range maxListFailures + 1 {
+		w := &kindWatch{kind: cats.Type(fmt.Sprint("kind", i)), namespaces: []string{""}}
+		set.record(w, "", causeServerError, errors.New(strings.Repeat("x", 100_000)), 0)
+	}
+	failures, problem := set.report()
+	if len(failures) != maxListFailures || failures[0].GetType() != "" ||
+		len(failures[1].GetReason()) > 2*maxFailureDetailLength ||
+		!strings.HasSuffix(problem, "; 98 more kinds or namespaces fail") {
+		t.Errorf("got %d failures, starting with %.1000v, and the problem %q", len(failures), failures[:2], problem)
 	}
 }

@@ -42,6 +42,7 @@ func TestSession_WithDatabase(t *testing.T) {
 		{"counts drained and lost sessions separately", testCloseCodeMetrics},
 		{"rate limits new sessions", testSessionRateLimit},
 		{"stores facts in order and retries after a database failure", testStoresFactsInOrder},
+		{"reports the list failures of the attached replica", testListFailuresFollowAttachedReplica},
 		{"an agent that does not read blocks nothing", testAgentThatDoesNotRead},
 		{"periodic checks repair emptied or edited tables", testRepairsDamagedTables},
 		{"repairs evicted applications regardless of the check interval", testRepairsEvictedApplications},

@@ -1,0 +1,57 @@
+package accountsapi
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func TestExcludeFailingKinds_NeverCallsFailingKindLive(t *testing.T) {
+	for name, c := range map[string]struct {
+		failure       *adminv1.ListFailure
+		live, pending []string
+	}{
+		"live kind":    {&adminv1.ListFailure{Kind: "pod"}, []string{"service"}, []string{"job"}},
+		"pending kind": {&adminv1.ListFailure{Kind: "job"}, []string{"pod", "service"}, nil},
+		"kind in one namespace": {&adminv1.ListFailure{Kind: "pod", Namespace: "a"}, []string{"service"},
+			[]string{"job"}},
+		"omitted namespace": {&adminv1.ListFailure{Namespace: "a"}, []string{"pod", "service"}, []string{"job"}},
+		"everything":        {&adminv1.ListFailure{}, nil, []string{"job", "pod", "service"}},
+	} {
+		a := &adminv1.Account{KindsLive: []string{"pod", "service"}, KindsPending: []string{"job"},
+			ListFailures: []*adminv1.ListFailure{c.failure}}
+		excludeFailingKinds(a)
+		if !slices.Equal(a.GetKindsLive(), c.live) || !slices.Equal(a.GetKindsPending(), c.pending) {
+			t.Errorf("%s: live %v and pending %v, want %v and %v", name, a.GetKindsLive(), a.GetKindsPending(), c.live,
+				c.pending)
+		}
+	}
+}
+
+func TestAccountFindings_GroupListFailuresByReason(t *testing.T) {
+	const forbidden = "access is forbidden; grant the permission"
+	findings := accountFindings(&adminv1.Account{State: "connected", Problem: "cannot cache job: the request timed out",
+		ListFailures: []*adminv1.ListFailure{{Kind: "ingress", Reason: forbidden},
+			{Kind: "job", Reason: "the request timed out (a; b); check the load"},
+			{Kind: "pod", Namespace: "shop", Reason: forbidden}}}, "", false)
+	var got []string
+	for _, f := range findings[1:] {
+		got = append(got, f.GetLevel()+"|"+f.GetText()+"|"+f.GetFix())
+	}
+	want := []string{"warning|cannot list or watch ingress, pod in namespace shop: access is forbidden|grant the permission",
+		"warning|cannot list or watch job: the request timed out (a; b)|check the load"}
+	if !slices.Equal(got, want) || findings[0].GetLevel() != "fault" || strings.Contains(findings[0].GetFix(), "firewall") {
+		t.Errorf("got the findings %v", findings)
+	}
+}
+
+func TestAccountFindings_ReportUnreachableClusterOnce(t *testing.T) {
+	const problem = "API server https://example.com is not responding: connection refused"
+	findings := accountFindings(&adminv1.Account{State: "connected", Problem: problem, KindsPending: []string{"pod"},
+		ListFailures: []*adminv1.ListFailure{{Reason: problem}}}, "", false)
+	if len(findings) != 1 || findings[0].GetText() != problem {
+		t.Errorf("got the findings %v, want only the problem", findings)
+	}
+}

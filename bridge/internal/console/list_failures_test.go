@@ -1,0 +1,25 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestAccountPage_ShowsListFailureAsText(t *testing.T) {
+	f := newFixture(t)
+	agent := f.connectAgent("agent", "v0.1.0", nil, "prod")
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
+		ListFailures: []*linkv1.ListFailure{{Type: "ingress", Reason: "<script>denied; grant the permission"}}}}})
+	r := f.logIn(f.adminToken())
+	var page string
+	f.WaitFor("the page names the kind", func() bool {
+		_, page = r.get("/console/accounts/prod")
+		return strings.Contains(page, "ingress (failing)")
+	})
+	if !strings.Contains(page, "&lt;script&gt;denied") || !strings.Contains(page, "rant the permission") ||
+		strings.Contains(page, "No issues") {
+		t.Error(page)
+	}
+}
