@@ -157,7 +157,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL max_allowed_packet = 16777216") })
 			return bridgeConfigFlag(t, d.DSN)
 		}, "database-packet", "the database's max_allowed_packet is 1048576",
-			"set max_allowed_packet to at least 2097152"},
+			"set max_allowed_packet to at least 4194304"},
 		{"another namespace", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "CREATE TABLE cats_v1_blue_applications LIKE cats_v1_resource_template")
 			return bridgeConfigFlag(t, d.DSN, "cache: {tableNamespace: green}")
