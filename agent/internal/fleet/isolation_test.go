@@ -254,6 +254,10 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 	}
 	c.clusters[garbled].Fault(fakekube.Fault{Break: fakekube.Garble})
 	c.clusters[garbled].ResetConnections()
+	// The fault garbles only objects, and an idle watch recovers from the reset.
+	if err := c.clusters[garbled].Put("pods", "team-0", "garbled", []byte(`{"spec":{},"status":{}}`)); err != nil {
+		t.Fatal(err)
+	}
 	c.writeConfig(overrides)
 	delete(previous, expired) // Its API server is unchanged, so it keeps its cluster.
 	for name := range previous {
