@@ -395,7 +395,7 @@ func TestFleet_KeepsAccountsOnNameTypo(t *testing.T) {
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.start()
 	before := p.records()
-	for _, typo := range []string{"naem: a", `name: "a a"`, "name: ''"} {
+	for _, typo := range []string{"naem: a", `name: "a,"`, "name: ''"} {
 		p.writeFile("armory-agent.yml",
 			`kubernetes: {accounts: [{`+typo+
 				`, kubeconfigFile: DIR/a.kubeconfig}, {name: c, kubeconfigFile: DIR/c.kubeconfig}]}`)

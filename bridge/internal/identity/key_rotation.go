@@ -62,7 +62,7 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 			if !strings.HasPrefix(name, store.RolloutSecretPrefix) {
 				lost = append(lost, name)
 			}
-			return nil //nolint:nilerr // Lost secrets are reported together at the end.
+			return nil // Lost secrets are reported together at the end.
 		}
 		after, err := key.Encrypt(name, secret)
 		clear(secret)

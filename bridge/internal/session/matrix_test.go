@@ -110,6 +110,11 @@ var rejectionCases = []rejectionCase{
 				Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: "yours",
 					Revision: 1, Problem: "forged"}}})
 		}},
+	{message: "SessionUp.relisted", name: "Relisted for another's account", outcome: "dropped",
+		run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Relisted{Relisted: &linkv1.Relisted{
+				Account: "yours", Id: 1, Failures: []*linkv1.ListFailure{{Type: "pod", Reason: "forged"}}}}})
+		}},
 	{message: "SessionUp.facts", name: "Facts of another's account", outcome: "dropped", wantMetricLabel: "facts",
 		wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
 			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "yours",
