@@ -126,12 +126,7 @@ func (s *listFailureSet) reportedFailures() (list []listFailure) {
 				omittedKindCounts[f.namespace]++
 			}
 		}
-		if len(failures) == len(w.namespaces) &&
-			!slices.ContainsFunc(failures, func(f listFailure) bool { return f.cause != failures[0].cause }) {
-			failures = failures[:1]
-			failures[0].namespace = ""
-		}
-		list = append(list, failures...)
+		list = append(list, w.mergeFailures(failures)...)
 	}
 	maps.DeleteFunc(omittedKindCounts, func(_ string, count int) bool { return count < s.namespacedKindCount })
 	list = slices.DeleteFunc(list, func(f listFailure) bool { return omittedKindCounts[f.namespace] > 0 })
@@ -144,6 +139,32 @@ func (s *listFailureSet) reportedFailures() (list []listFailure) {
 	slices.SortFunc(list, compareFailures)
 	// The names of namespaces and CRDs have their own watch, so these two kinds can fail twice.
 	return slices.CompactFunc(list, func(a, b listFailure) bool { return a.subject() == b.subject() })
+}
+
+// mergeFailures returns one failure without a namespace if every namespace of the kind fails for the same cause.
+// Otherwise, it returns failures unchanged.
+func (w *kindWatch) mergeFailures(failures []listFailure) []listFailure {
+	if len(failures) != len(w.namespaces) ||
+		slices.ContainsFunc(failures, func(f listFailure) bool { return f.cause != failures[0].cause }) {
+		return failures
+	}
+	merged := failures[0]
+	merged.namespace = ""
+	return []listFailure{merged}
+}
+
+// failuresOfKind returns the merged failures of the watch that caches kind t, including those that are not reported
+// yet. failsEverywhere is true if no namespace works.
+func (f *infoCollector) failuresOfKind(t cats.Type) (failures []listFailure, failsEverywhere bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for w, byNamespace := range f.listFailures.byWatch {
+		if w.kind == t && !w.metadataOnly {
+			return w.mergeFailures(slices.SortedFunc(maps.Values(byNamespace), compareFailures)),
+				len(byNamespace) == len(w.namespaces)
+		}
+	}
+	return nil, false
 }
 
 func compareFailures(a, b listFailure) int {
@@ -198,13 +219,18 @@ func (w *kindWatch) reportFailure(namespace string, cause failureCause, err erro
 	return isNew
 }
 
-// clearFailure records that the kind is up to date in namespace.
-func (w *kindWatch) clearFailure(namespace string) {
+// hasFailure reports whether the kind cannot be listed or watched in namespace.
+func (w *kindWatch) hasFailure(namespace string) bool {
 	info := w.cluster.infoCollector
 	info.mu.Lock()
-	_, hadFailure := info.listFailures.byWatch[w][namespace]
-	info.mu.Unlock()
-	if hadFailure {
+	defer info.mu.Unlock()
+	_, found := info.listFailures.byWatch[w][namespace]
+	return found
+}
+
+// clearFailure records that the kind is up to date in namespace.
+func (w *kindWatch) clearFailure(namespace string) {
+	if info := w.cluster.infoCollector; w.hasFailure(namespace) {
 		info.update(func() {
 			if delete(info.listFailures.byWatch[w], namespace); len(info.listFailures.byWatch[w]) == 0 {
 				delete(info.listFailures.byWatch, w)

@@ -17,6 +17,8 @@ import (
 type namespaceScope struct {
 	namespace   string
 	retrySignal *retrySignal
+	// listBackoff grows until a watch works. It spans rounds, because a second list of the namespace ends the round.
+	listBackoff backoff.Backoff
 	// denial is the zero value unless access is forbidden.
 	denial accessDenial
 	// wasWatched is set once a watch has started in the namespace.
@@ -29,15 +31,13 @@ type namespaceSync struct {
 
 	round *syncRound
 	// hasSentResources is set once a list has started in this round. The sink may then hold resources that a second
-	// list
-	// would not return, and only a relist of the kind deletes those.
+	// list would not return, and only a relist of the kind deletes those.
 	hasSentResources bool
 }
 
 // run syncs the namespace until the round must end. slot permits the first list.
 func (n *namespaceSync) run(ctx context.Context, slot listSlot) error {
 	r := n.round
-	retry := r.newBackoff()
 	for {
 		err := n.listAndWatch(ctx, slot)
 		if ctx.Err() != nil {
@@ -61,7 +61,9 @@ func (n *namespaceSync) run(ctx context.Context, slot listSlot) error {
 		if n.denial.isFinal && n.hasSentResources {
 			return errNamespaceChanged
 		}
-		if err := n.retrySignal.sleep(ctx, r.nextRetryDelay(&retry, err, n.denial.isFinal)); err != nil {
+		delay := r.nextRetryDelay(&n.listBackoff, err, n.denial.isFinal)
+		r.cluster.log.Debug("waiting to list again", "kind", r.kind, "namespace", n.namespace, "delay", delay)
+		if err := n.retrySignal.sleep(ctx, delay, err); err != nil {
 			return err
 		}
 		slot = listSlot{}
@@ -151,22 +153,27 @@ func (n *namespaceSync) watch(ctx context.Context, version string, onStart func(
 	serverErrors, started := 0, false
 	for {
 		before := version
+		var worked bool
 		var err error
-		version, err = n.watchOnce(ctx, version, func() {
+		version, worked, err = n.watchOnce(ctx, version, func() {
 			started = true
 			onStart()
 		})
+		// An idle watch counts as working. Otherwise, the gaps between its requests would grow to maxRetryDelay.
+		if worked {
+			retry.Reset()
+			n.listBackoff.Reset()
+			r.watchWorked.Store(true)
+		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if version != before {
-			retry.Reset()
 			serverErrors = 0
 		}
 		var status apierrors.APIStatus
 		// Throttling is no reason for a relist, which would add load. A custom kind that the API server cannot load is
-		// an
-		// exception, because the response to a list names the cause.
+		// an exception, because the response to a list names the cause.
 		if errors.As(err, &status) &&
 			(status.Status().Code != http.StatusTooManyRequests || isStorageNotReady(err) && !r.kind.Native()) {
 			serverErrors++
@@ -185,22 +192,25 @@ func (n *namespaceSync) watch(ctx context.Context, version string, onStart func(
 				r.setPhase(n.namespace, phaseSlow)
 			}
 		}
-		if err := n.retrySignal.sleep(ctx, r.nextRetryDelay(&retry, err, false)); err != nil {
+		if err := n.retrySignal.sleep(ctx, r.nextRetryDelay(&retry, err, false), err); err != nil {
 			return err
 		}
 		n.retrySignal.reset()
 	}
 }
 
-// watchOnce sends one watch request, and returns the last resource version. An earlier failure ends when the watch
-// delivers an event or stays open for watchRecoveryDelay.
-func (n *namespaceSync) watchOnce(ctx context.Context, version string, onStart func()) (string, error) {
+// watchOnce sends one watch request, and returns the last resource version. worked reports whether the watch
+// delivered an event or stayed open for watchRecoveryDelay, which also ends an earlier failure.
+func (n *namespaceSync) watchOnce(ctx context.Context, version string, onStart func()) (lastVersion string, worked bool,
+	err error) {
 	r := n.round
 	index := r.versionIndexes[n.namespace]
-	markRecovered := sync.OnceFunc(func() { r.markRecovered(n.namespace) })
+	markRecovered := sync.OnceFunc(func() {
+		worked = true
+		r.markRecovered(n.namespace)
+	})
 	stopTimer := func() {}
-	defer func() { stopTimer() }()
-	return r.newListWatcher(r.client, n.namespace).watch(ctx, version, func() {
+	lastVersion, err = r.newListWatcher(r.client, n.namespace).watch(ctx, version, func() {
 		r.cluster.reachability.recordSuccess()
 		onStart()
 		stopTimer = callAfter(r.cluster.timing.watchRecoveryDelay, markRecovered)
@@ -214,6 +224,8 @@ func (n *namespaceSync) watchOnce(ctx context.Context, version string, onStart f
 		defer index.endEvent()
 		return r.handleEvent(ctx, e)
 	})
+	stopTimer() // The timer's goroutine may be setting worked.
+	return lastVersion, worked, err
 }
 
 // callAfter calls f after delay. The returned function cancels the call, or waits for the call if it has started.

@@ -15,6 +15,9 @@ type syncProgress struct {
 	// listStartedAt is the start time of the last complete list. It is zero if no list has completed or a new list is
 	// in progress.
 	listStartedAt time.Time
+	// settledListStartedAt is the start time of the last list that has ended in every responsive namespace. Unlike
+	// listStartedAt, it is also set if some namespaces failed.
+	settledListStartedAt time.Time
 	// revisions holds the resource version that each namespace's watch has reached since the last list.
 	revisions map[string]string
 	// kindDropped is set if the kind is not watched and the sink has been notified.
@@ -51,6 +54,11 @@ func (p *syncProgress) discardRelistRequest() {
 // markSynced records that the list that began at startedAt is complete.
 func (p *syncProgress) markSynced(startedAt time.Time) {
 	p.update(func() { p.listStartedAt = startedAt })
+}
+
+// markSettled records that the list that began at startedAt has ended in every responsive namespace.
+func (p *syncProgress) markSettled(startedAt time.Time) {
+	p.update(func() { p.settledListStartedAt = startedAt })
 }
 
 // setRevision records that the sink has all changes in namespace up to revision.

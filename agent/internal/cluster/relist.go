@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -73,7 +72,7 @@ func (c *Cluster) rediscoverForRelist(ctx context.Context) []*linkv1.ListFailure
 }
 
 // relistKind waits for a list of kind t that started after since, and returns the kind's failures. It calls onFailure
-// when it sees the first failure, and then allows relistFailureDelay for retries.
+// once only failing namespaces remain, and then allows relistFailureDelay for retries.
 func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 	onFailure func()) []*linkv1.ListFailure {
 	c.mu.Lock()
@@ -84,6 +83,7 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 			Reason: `API discovery fails for the kind's API group; run "kubectl get apiservices"`}}
 	}
 	isListed := func() bool { return s.progress.listStartedAt.After(since) }
+	isSettled := func() bool { return s.progress.settledListStartedAt.After(since) }
 	if !s.progress.checkCondition(isListed) {
 		s.progress.requestRelist()
 	}
@@ -92,58 +92,40 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 		pollCtx, cancel := context.WithTimeout(ctx, relistPollInterval)
 		listed := s.progress.wait(pollCtx, isListed) == nil
 		cancel()
-		failures := c.currentFailures(s)
-		if len(failures) > 0 {
+		failures, failsEverywhere := c.currentFailures(s)
+		// A failure in one namespace says nothing about the others, whose lists may not even have started.
+		onlyFailuresRemain := failsEverywhere || len(failures) > 0 && (listed || s.progress.checkCondition(isSettled))
+		if onlyFailuresRemain {
 			onFailure()
 			failingSince = cmp.Or(failingSince, time.Now())
 		}
 		switch {
 		case listed && len(failures) == 0:
 			return nil
-		case len(failures) > 0 && (ctx.Err() != nil || time.Since(failingSince) >= c.timing.relistFailureDelay):
+		case onlyFailuresRemain && (ctx.Err() != nil || time.Since(failingSince) >= c.timing.relistFailureDelay):
 			return failures
 		case ctx.Err() != nil:
-			return []*linkv1.ListFailure{{Type: string(t), Reason: "the list did not finish in time, and continues " +
-				"in the background; run the resync again with --kind"}}
+			return append(failures, &linkv1.ListFailure{Type: string(t), Reason: "the list did not finish in time, " +
+				"and continues in the background; run the resync again with --kind"})
 		case listed:
-			// An earlier failure ends only after the new watch has stayed open. If ctx ends, the next iteration
-			// returns.
-			_ = backoff.Sleep(ctx, relistPollInterval)
+			// Keep polling, because an earlier failure ends only after the new watch has stayed open.
+			_ = backoff.Sleep(ctx, relistPollInterval) // If ctx ends, the next iteration returns.
 		}
 	}
 }
 
 // currentFailures returns why the kind is not up to date, or nil if its last requests succeeded. It includes the
 // failures that are too recent to be reported in the cluster info.
-func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure) {
+func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure, failsEverywhere bool) {
 	status := s.snapshot()
-	for _, f := range c.infoCollector.failuresOfKind(status.Kind) {
+	recorded, failsEverywhere := c.infoCollector.failuresOfKind(status.Kind)
+	for _, f := range recorded {
 		failures = append(failures, f.toProto())
 	}
 	if len(failures) == 0 && status.State != "live" && status.State != "listing" {
 		// Rejected credentials, for example, are recorded for the whole account instead of the kind.
 		return []*linkv1.ListFailure{{Type: string(status.Kind),
-			Reason: truncate.Text(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}
+			Reason: truncate.Text(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}, true
 	}
-	return failures
-}
-
-// failuresOfKind returns the failures of the watch that caches kind t. If every namespace fails for the same cause, it
-// returns one failure without a namespace.
-func (f *infoCollector) failuresOfKind(t cats.Type) []listFailure {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for w, byNamespace := range f.listFailures.byWatch {
-		if w.kind != t || w.metadataOnly {
-			continue
-		}
-		failures := slices.SortedFunc(maps.Values(byNamespace), compareFailures)
-		if len(failures) == len(w.namespaces) &&
-			!slices.ContainsFunc(failures, func(other listFailure) bool { return other.cause != failures[0].cause }) {
-			failures[0].namespace = ""
-			return failures[:1]
-		}
-		return failures
-	}
-	return nil
+	return failures, failsEverywhere
 }

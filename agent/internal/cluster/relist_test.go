@@ -54,3 +54,31 @@ func TestRelist_ReportsUnfinishedList(t *testing.T) {
 		t.Errorf("got the failures %v", failures)
 	}
 }
+
+func TestRelist_WaitsForOtherNamespacesIfOneFails(t *testing.T) {
+	for name, status := range map[string]int{
+		"Forbidden": http.StatusForbidden, "InternalError": http.StatusInternalServerError,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, proxy, working, broken := newTwoNamespaceFixture(t)
+			proxy.rejectPaths(func(path string) bool { return strings.HasSuffix(path, broken+"/configmaps") }, status,
+				failureStatus(status, name, "no"))
+			f.run()
+			f.awaitFailures("configMap/" + broken)
+			if failures := f.cluster.Relist(t.Context(), "configMap"); len(failures) != 1 ||
+				failures[0].GetNamespace() != broken {
+				t.Errorf("got the failures %v, want only namespace %s", failures, broken)
+			}
+
+			hold := make(chan struct{})
+			defer close(hold)
+			f.sink.withLock(func() { f.sink.blockers["configMap"] = hold })
+			ctx, cancel := context.WithTimeout(t.Context(), 2*relistPollInterval)
+			defer cancel()
+			if failures := f.cluster.Relist(ctx, "configMap"); len(failures) != 2 ||
+				failures[1].GetNamespace() != "" || !strings.Contains(failures[1].GetReason(), "did not finish") {
+				t.Errorf("the failures %v do not show that namespace %s was not listed", failures, working)
+			}
+		})
+	}
+}

@@ -28,23 +28,30 @@ type retrySignal struct {
 	// followsWrites is set for the kinds that Spinnaker's views show. A write of any kind can lead to such resources,
 	// as a Deployment leads to pods.
 	followsWrites bool
-	requests      chan struct{}
-	limiter       *rate.Limiter
+	// requests ends any backoff. successes signals a successful operation, which does not end every backoff.
+	requests, successes chan struct{}
+	limiter             *rate.Limiter
 }
 
 // reset discards a pending signal. Call it before an attempt, which makes an earlier signal obsolete.
 func (s *retrySignal) reset() {
-	select {
-	case <-s.requests:
-	default:
+	for _, pending := range []chan struct{}{s.requests, s.successes} {
+		select {
+		case <-pending:
+		default:
+		}
 	}
 }
 
-// sleep waits for delay or for the signal. It returns an error if ctx is canceled.
-func (s *retrySignal) sleep(ctx context.Context, delay time.Duration) error {
+// sleep waits for delay or for the signal, after an attempt that ended with failure. It returns an error if ctx is
+// canceled.
+func (s *retrySignal) sleep(ctx context.Context, delay time.Duration, failure error) error {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	requests := s.requests
+	requests, successes := s.requests, s.successes
+	if failure != nil && isCostlyToRetry(classifyFailure(failure)) {
+		successes = nil
+	}
 	var earlyRetry <-chan time.Time
 	for {
 		select {
@@ -55,9 +62,16 @@ func (s *retrySignal) sleep(ctx context.Context, delay time.Duration) error {
 		case <-earlyRetry:
 			return nil
 		case <-requests:
-			requests, earlyRetry = nil, time.After(s.limiter.Reserve().Delay())
+		case <-successes:
 		}
+		requests, successes, earlyRetry = nil, nil, time.After(s.limiter.Reserve().Delay())
 	}
+}
+
+// isCostlyToRetry reports whether a list that failed with cause burdens the API server. The success of an operation's
+// small request does not show that such a list would succeed.
+func isCostlyToRetry(cause failureCause) bool {
+	return cause == causeThrottled || cause == causeTimeout || cause == causeTooLarge
 }
 
 // retrySignalSet holds the signals of an account's watches.
@@ -68,7 +82,7 @@ type retrySignalSet struct {
 
 func (set *retrySignalSet) add(namespace string, resource schema.GroupResource, followsWrites bool) *retrySignal {
 	s := &retrySignal{namespace: namespace, resource: resource, followsWrites: followsWrites, requests: wake.New(),
-		limiter: rate.NewLimiter(rate.Every(minEarlyRetryInterval), earlyRetryBurst)}
+		successes: wake.New(), limiter: rate.NewLimiter(rate.Every(minEarlyRetryInterval), earlyRetryBurst)}
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if set.byNamespace == nil {
@@ -105,7 +119,7 @@ func (set *retrySignalSet) notifySuccess(namespace string, resource schema.Group
 	for _, scope := range []string{namespace, ""} {
 		for s := range set.byNamespace[scope] {
 			if s.resource == resource || isWrite && s.followsWrites {
-				wake.Notify(s.requests)
+				wake.Notify(s.successes)
 			}
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -49,7 +51,7 @@ func TestRetrySignal_EndsBackoffOfAffectedWatches(t *testing.T) {
 			var set retrySignalSet
 			signal, start := set.add("shop", pods, true), time.Now()
 			set.notifySuccess(c.namespace, c.resource, c.isWrite)
-			must.NoError(t, signal.sleep(t.Context(), time.Minute))
+			must.NoError(t, signal.sleep(t.Context(), time.Minute, nil))
 			if waited := time.Since(start); waited != c.wantWait {
 				t.Errorf("%s: waited %s, want %s", name, waited, c.wantWait)
 			}
@@ -63,10 +65,32 @@ func TestRetrySignal_LimitsEarlyRetries(t *testing.T) {
 		signal, start := set.add("", schema.GroupResource{Resource: "pods"}, true), time.Now()
 		for range earlyRetryBurst + 3 {
 			set.notifyAll()
-			must.NoError(t, signal.sleep(t.Context(), time.Minute))
+			must.NoError(t, signal.sleep(t.Context(), time.Minute, nil))
 		}
 		if waited := time.Since(start); waited != 3*minEarlyRetryInterval {
 			t.Errorf("waited %s, want %s", waited, 3*minEarlyRetryInterval)
 		}
 	})
+}
+
+func TestRetrySignal_KeepsBackoffOfCostlyFailureDuringDeploy(t *testing.T) {
+	pods := schema.GroupResource{Resource: "pods"}
+	for _, failure := range []error{
+		apierrors.NewTooManyRequests("later", 1), apierrors.NewTimeoutError("slow", 0), kubejson.ErrTooLarge,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var set retrySignalSet
+			signal, start := set.add("", pods, true), time.Now()
+			set.notifySuccess("shop", pods, true)
+			must.NoError(t, signal.sleep(t.Context(), time.Minute, failure))
+			if waited := time.Since(start); waited != time.Minute {
+				t.Errorf("%v: waited %s after an operation, want the whole backoff", failure, waited)
+			}
+			set.notifyAll()
+			must.NoError(t, signal.sleep(t.Context(), time.Minute, failure))
+			if waited := time.Since(start); waited > time.Minute {
+				t.Errorf("%v: a resync did not end the backoff", failure)
+			}
+		})
+	}
 }

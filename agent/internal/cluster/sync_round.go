@@ -179,6 +179,7 @@ func (r *syncRound) setPhaseLocked(namespace string, phase namespacePhase) {
 	r.publishLocked()
 	if !r.isSettled {
 		r.isSettled = true
+		r.state.progress.markSettled(r.startedAt)
 		close(r.settled)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,6 +40,8 @@ type kindWatch struct {
 	// scopes has one entry for each of the namespaces.
 	scopes      []*namespaceScope
 	kindDropped bool
+	// watchWorked is set once a watch of the current syncRound has delivered an event or stayed open.
+	watchWorked atomic.Bool
 	// loggedAllForbidden prevents repeats of the warning that access to all kinds is forbidden.
 	loggedAllForbidden bool
 }
@@ -49,8 +52,8 @@ func (w *kindWatch) run(ctx context.Context) {
 	followsWrites := slices.Contains(cats.DefaultTypes(), w.kind)
 	signal := signals.add("", resource, followsWrites)
 	for _, namespace := range w.namespaces {
-		w.scopes = append(w.scopes,
-			&namespaceScope{namespace: namespace, retrySignal: signals.add(namespace, resource, followsWrites)})
+		w.scopes = append(w.scopes, &namespaceScope{namespace: namespace, listBackoff: w.newBackoff(),
+			retrySignal: signals.add(namespace, resource, followsWrites)})
 	}
 	defer func() {
 		signals.remove(signal)
@@ -69,7 +72,8 @@ func (w *kindWatch) run(ctx context.Context) {
 			return
 		}
 		w.cluster.sharedState.metrics.observeWatchEnd(synced, err)
-		if synced {
+		// A complete list alone must not reset the backoff, or a watch that always fails would cause constant lists.
+		if w.watchWorked.Swap(false) && synced {
 			retry.Reset()
 		}
 		switch {
@@ -91,7 +95,9 @@ func (w *kindWatch) run(ctx context.Context) {
 			w.state.setState("waiting", err)
 			w.cluster.log.Warn("relisting kind", "kind", w.kind, "error", err)
 		}
-		if signal.sleep(ctx, w.nextRetryDelay(&retry, err, w.kindDropped && isForbidden(err))) != nil {
+		delay := w.nextRetryDelay(&retry, err, w.kindDropped && isForbidden(err))
+		w.cluster.log.Debug("waiting to list again", "kind", w.kind, "delay", delay)
+		if signal.sleep(ctx, delay, err) != nil {
 			return
 		}
 	}

@@ -24,7 +24,7 @@ const (
 	checkInSync checkResult = "in_sync"
 	// checkStale means that the watch has missed a change.
 	checkStale checkResult = "stale"
-	// checkPostponed means that the watch was still delivering earlier events, or has ended.
+	// checkPostponed means that the watch was still delivering earlier events, or has failed or ended.
 	checkPostponed checkResult = "postponed"
 	// checkFailed means that the list failed.
 	checkFailed checkResult = "failed"
@@ -64,7 +64,7 @@ func (c *Cluster) checkWatch(ctx context.Context, client *rest.RESTClient, w *ac
 		// The list may have been the stale side, so only a consistent list can confirm the difference.
 		outcome = c.compareWithList(ctx, client, w, listMode{pageSize: pageSize}, func() {})
 	}
-	if w.ctx.Err() != nil || ctx.Err() != nil {
+	if w.ctx.Err() != nil || ctx.Err() != nil || outcome.result == checkStale && w.hasFailure() {
 		return checkOutcome{result: checkPostponed}
 	}
 	return outcome

@@ -282,7 +282,8 @@ func TestDueWatches_OrdersByUrgency(t *testing.T) {
 		"new": time.Second, "due": time.Minute, "overdue": 2 * time.Minute, "blocked": time.Hour,
 		"empty": 3 * time.Minute, "empty and overdue": 10 * time.Minute,
 	} {
-		w := &activeWatch{namespace: name, index: newVersionIndex(), checkedAt: now.Add(-age)}
+		w := &activeWatch{namespace: name, index: newVersionIndex(), checkedAt: now.Add(-age),
+			hasFailure: func() bool { return false }}
 		if !strings.HasPrefix(name, "empty") {
 			w.index.record(kubemeta.Item{Name: "web"}, false)
 		}
@@ -324,5 +325,18 @@ func TestWatchCheck_UsesHalfOfInventoryRate(t *testing.T) {
 	f.cluster.SetLimits(&linkv1.AccountSettings{InventoryRate: 6})
 	if got := f.cluster.limits.watchCheckLimiter.Limit(); got != 3 {
 		t.Errorf("checks may send %v requests per second, want 3", got)
+	}
+}
+
+func TestWatchCheck_SkipsWatchThatIsKnownToFail(t *testing.T) {
+	f, m := newCheckFixture(t)
+	m.stubResponses(-1, isWatch, fixedResponse(http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later")))
+	f.run()
+	f.awaitFailures("configMap/")
+	f.updateConfigMap("cm-0", "changed")
+	lists := len(m.queries(isFirstPage))
+	f.cluster.runCheckRound(t.Context(), time.Nanosecond)
+	if added := len(m.queries(isFirstPage)) - lists; added != 0 || strings.Contains(f.logs.String(), "missed changes") {
+		t.Errorf("the check sent %d lists to a throttling API server, or blamed a silent watch", added)
 	}
 }

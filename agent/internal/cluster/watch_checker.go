@@ -43,6 +43,8 @@ type activeWatch struct {
 	index        *versionIndex
 	// requestRelist makes the kind's watch start again with a new list.
 	requestRelist func()
+	// hasFailure reports whether the watch's requests are failing.
+	hasFailure func() bool
 	// checkedAt is when the watch started or its last check began. Only runCheckRound uses it after the watch started.
 	checkedAt time.Time
 }
@@ -68,8 +70,8 @@ func newWatchChecker() *watchChecker {
 func (w *kindWatch) registerForChecks(ctx context.Context, namespace, revision string) (unregister func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	active := &activeWatch{ctx: ctx, kind: w.kind, mapping: w.mapping, namespace: namespace,
-		metadataOnly: w.metadataOnly,
-		index:        w.versionIndexes[namespace], requestRelist: w.state.progress.requestRelist, checkedAt: time.Now()}
+		metadataOnly: w.metadataOnly, index: w.versionIndexes[namespace], checkedAt: time.Now(),
+		requestRelist: w.state.progress.requestRelist, hasFailure: func() bool { return w.hasFailure(namespace) }}
 	active.index.setRevision(revision)
 	checker := w.cluster.watchChecker
 	checker.mu.Lock()
@@ -119,14 +121,14 @@ func (c *Cluster) runWatchChecks(ctx context.Context) {
 }
 
 // dueWatches returns the watches to check now, the most urgent first. It omits a watch that was listed or checked
-// recently, and a watch that waits for the sink, which is known to be behind.
+// recently. It also omits a watch that fails or waits for the sink, because such a watch is known to be behind.
 func (k *watchChecker) dueWatches(now time.Time, interval time.Duration) []*activeWatch {
 	minAge := interval / 4
 	if k.otherReplicaCaches.Load() {
 		minAge += (lowPriorityIntervals - 1) * interval
 	}
 	due := slices.DeleteFunc(k.activeWatches(), func(w *activeWatch) bool {
-		return now.Sub(w.checkedAt) < minAge || w.index.currentActivity().blocked
+		return now.Sub(w.checkedAt) < minAge || w.index.currentActivity().blocked || w.hasFailure()
 	})
 	priority := make(map[*activeWatch]time.Time, len(due))
 	for _, w := range due {
