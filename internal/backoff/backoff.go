@@ -17,8 +17,7 @@ type Backoff struct {
 }
 
 // Next records a failure and returns the delay before the next attempt. The upper bound starts at BaseDelay and doubles
-// with
-// each failure, up to MaxDelay. The delay is a random value between half of that bound and the bound.
+// with each failure, up to MaxDelay. The delay is a random value between half of that bound and the bound.
 func (b *Backoff) Next() time.Duration {
 	d := b.BaseDelay << min(b.failureCount, 16)
 	if d > b.MaxDelay || d <= 0 {

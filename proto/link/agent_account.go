@@ -18,8 +18,7 @@ type attachPhase int
 
 const (
 	// phaseWaitingForAttach means that the account is not attached in this session. Changes accumulate in its outbox,
-	// and the
-	// watch is paused once the outbox is full.
+	// and the watch is paused once the outbox is full.
 	phaseWaitingForAttach attachPhase = iota
 	// phaseAttached means that this session caches the account, so the bridge writes the account's changes.
 	phaseAttached

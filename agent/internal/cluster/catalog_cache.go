@@ -37,9 +37,9 @@ type catalogCache struct {
 }
 
 const (
-	// missRefreshInterval and unknownKindRefreshBurst limit how often cache misses trigger discovery.
-	missRefreshInterval     = time.Second
-	unknownKindRefreshBurst = 10
+	// missRefreshInterval and missRefreshBurst limit how often cache misses trigger discovery.
+	missRefreshInterval = time.Second
+	missRefreshBurst    = 10
 )
 
 func newCatalogCache(c *connection, s *SharedState) *catalogCache {
@@ -49,7 +49,7 @@ func newCatalogCache(c *connection, s *SharedState) *catalogCache {
 		refreshLock:        make(chan struct{}, 1),
 		missRefreshLock:    make(chan struct{}, 1),
 		changed:            make(chan struct{}),
-		missRefreshLimiter: rate.NewLimiter(rate.Every(missRefreshInterval), unknownKindRefreshBurst),
+		missRefreshLimiter: rate.NewLimiter(rate.Every(missRefreshInterval), missRefreshBurst),
 	}
 }
 

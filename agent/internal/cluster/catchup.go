@@ -80,13 +80,7 @@ func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, er
 	if src == nil {
 		return "", errKindNeverRequested
 	}
-	metadataSource := listWatcher{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
-	body, err := metadataSource.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
-	if err != nil {
-		return "", err
-	}
-	page, err := readAndClose(body, func([]byte) error { return nil })
-	return page.ResourceVersion, err
+	return (&listWatcher{client: client, mapping: src.mapping, namespace: src.namespace}).listOne(ctx)
 }
 
 // isWatched reports whether t is in the list of watched kinds that was last sent to the sink.

@@ -177,18 +177,6 @@ func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) erro
 	return err
 }
 
-// listOne lists the metadata of at most one resource, and returns the resource version of the list.
-func (s *listWatcher) listOne(ctx context.Context) (resourceVersion string, err error) {
-	metadataSource := *s
-	metadataSource.metadataOnly = true
-	body, err := s.openList(ctx, metadataSource.request(acceptMetadataList).Param("limit", "1").MaxRetries(0))
-	if err != nil {
-		return "", err
-	}
-	page, err := readAndClose(body, func([]byte) error { return nil })
-	return page.ResourceVersion, err
-}
-
 // checkAccess returns an error if the resources cannot be listed and watched.
 func (s *listWatcher) checkAccess(ctx context.Context) error {
 	version, err := s.listOne(ctx)

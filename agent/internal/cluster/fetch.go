@@ -85,11 +85,11 @@ func (f *resourceFetcher) handleResponse(key cats.Key, raw []byte, err error) er
 }
 
 func (f *resourceFetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
-	release, err := f.cluster.acquireListSlot(ctx)
+	slot, err := f.cluster.acquireListSlot(ctx)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer slot.release()
 	// List each namespace separately, because a namespace-scoped account may not be allowed to list across namespaces.
 	keysByNamespace := map[string]map[string]cats.Key{}
 	for _, key := range keys {

@@ -15,16 +15,10 @@ type listSlot struct {
 	releaseAccountSlot func()
 }
 
-// acquireListSlot is like acquireSlot, for callers that hold the whole slot until their list ends.
-func (c *Cluster) acquireListSlot(ctx context.Context) (release func(), err error) {
-	slot, err := c.acquireSlot(ctx)
-	return slot.release, err
-}
-
-// acquireSlot blocks until a list may start. Three limits apply: concurrent lists per account, the start rate per
+// acquireListSlot blocks until a list may start. Three limits apply: concurrent lists per account, the start rate per
 // API server, and concurrent lists across all accounts. After listSlotTimeout, the list ignores the limit across all
 // accounts, so that slow API servers cannot block other accounts.
-func (c *Cluster) acquireSlot(ctx context.Context) (listSlot, error) {
+func (c *Cluster) acquireListSlot(ctx context.Context) (listSlot, error) {
 	select {
 	case c.listSlots <- struct{}{}:
 	case <-ctx.Done():

@@ -121,7 +121,7 @@ func (n *namespaceSync) list(ctx context.Context, slot listSlot) (version string
 		}
 	}
 	if slot.release == nil {
-		if slot, err = r.cluster.acquireSlot(ctx); err != nil {
+		if slot, err = r.cluster.acquireListSlot(ctx); err != nil {
 			return "", err
 		}
 	}

@@ -69,7 +69,7 @@ func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
 			listSlots: make(chan struct{}, maxListsPerAccount), timing: defaultTiming()}
 		for range 3 {
 			wg.Go(func() {
-				release, err := c.acquireListSlot(t.Context())
+				slot, err := c.acquireListSlot(t.Context())
 				if err != nil {
 					t.Error(err)
 					return
@@ -79,7 +79,7 @@ func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
 				}
 				active.Add(-1)
 				done.Add(1)
-				release()
+				slot.release()
 			})
 		}
 	}

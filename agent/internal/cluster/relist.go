@@ -27,7 +27,7 @@ const (
 // that were not listed. Their lists are still retried afterward.
 func (c *Cluster) Relist(ctx context.Context, t cats.Type) []*linkv1.ListFailure {
 	since := time.Now()
-	c.retrySignals.notifyAll() // A kind that fails must not sit out its backoff.
+	c.retrySignals.notifyAll() // End the backoff of the kinds that are failing.
 	allKinds := t == "" || t == cats.Applications || t == cats.Clusters
 	var failures []*linkv1.ListFailure
 	if allKinds || !c.isWatched(t) {

@@ -88,8 +88,7 @@ func (s *listWatcher) list(ctx context.Context, onStart func(), onItem func(raw 
 		if continueToken != "" {
 			request.Param("continue", continueToken)
 		} else {
-			// Leave retries to the caller. client-go can retry for minutes, during which the failure would be
-			// invisible.
+			// Leave retries to the caller, because client-go's retries would hide the failure for minutes.
 			request.MaxRetries(0)
 		}
 		body, err := s.openList(ctx, request)
@@ -117,6 +116,18 @@ func (s *listWatcher) list(ctx context.Context, onStart func(), onItem func(raw 
 		}
 		continueToken = page.ContinueToken
 	}
+}
+
+// listOne lists the metadata of at most one resource, and returns the resource version of the list.
+func (s *listWatcher) listOne(ctx context.Context) (resourceVersion string, err error) {
+	metadataSource := *s
+	metadataSource.metadataOnly = true
+	body, err := s.openList(ctx, metadataSource.request(acceptMetadataList).Param("limit", "1").MaxRetries(0))
+	if err != nil {
+		return "", err
+	}
+	page, err := readAndClose(body, func([]byte) error { return nil })
+	return page.ResourceVersion, err
 }
 
 // openList sends a list request and returns the body of the response.

@@ -60,7 +60,7 @@ func (w *kindWatch) listAndWatch(ctx context.Context) (synced bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	slot, err := w.cluster.acquireSlot(ctx)
+	slot, err := w.cluster.acquireListSlot(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -124,7 +124,7 @@ func (r *syncRound) startMaintenance(ctx context.Context, g *errgroup.Group) {
 	}
 }
 
-// begin tells the sink that the list has started. It is called whenever the API server accepts a list request.
+// begin notifies the sink that the list has started. It is called whenever the API server accepts a list request.
 func (r *syncRound) begin() {
 	r.beginOnce.Do(func() {
 		r.kindDropped, r.loggedAllForbidden = false, false

@@ -22,7 +22,7 @@ type versionIndex struct {
 	comparison *comparison
 }
 
-// watchActivity describes how far a watch has come.
+// watchActivity describes the progress of a watch.
 type watchActivity struct {
 	// revision is the last resource version that the watch delivered, in an event or in a bookmark.
 	revision string

@@ -27,7 +27,7 @@ const (
 	// cache can wait 100 ms for etcd, so sequential checks would not reach the rate limit.
 	maxConcurrentChecks = 3
 	// lowPriorityIntervals is the number of intervals between the checks of a standby replica. If the rate limit does
-	// not allow all checks in one interval, it is also how long the checks of empty watches give way to the others.
+	// not allow all checks in one interval, it is also how long the checks of empty watches can be postponed.
 	lowPriorityIntervals = 5
 )
 

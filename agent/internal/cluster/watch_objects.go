@@ -86,7 +86,7 @@ func (w *kindWatch) put(ctx context.Context, path string, object map[string]any)
 func (w *kindWatch) removePath(ctx context.Context, path string) error {
 	key, err := cats.PathKey(w.kind, path)
 	if err != nil {
-		return nil //nolint:nilerr // it came from a key
+		return nil //nolint:nilerr // The path came from a key, so it is always valid.
 	}
 	return w.remove(ctx, path, key)
 }

@@ -3,8 +3,8 @@ package session
 import (
 	"cmp"
 	"slices"
-	"strings"
 
+	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -23,14 +23,13 @@ func (r *resyncRequest) report() *adminv1.ResyncAccountResponse {
 	})
 	failures := r.relisted.GetFailures()
 	for _, f := range failures[:min(len(failures), maxResyncFailures)] {
-		report.ListFailures = append(report.ListFailures, &adminv1.ListFailure{Kind: truncateResyncText(f.GetType()),
-			Namespace: truncateResyncText(f.GetNamespace()), Reason: truncateResyncText(f.GetReason())})
+		report.ListFailures = append(report.ListFailures, &adminv1.ListFailure{
+			Kind:      truncate.Bytes(f.GetType(), maxResyncFailureTextBytes),
+			Namespace: truncate.Bytes(f.GetNamespace(), maxResyncFailureTextBytes),
+			Reason:    truncate.Bytes(f.GetReason(), maxResyncFailureTextBytes),
+		})
 	}
 	return report
-}
-
-func truncateResyncText(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxResyncFailureTextBytes)], "")
 }
 
 // skippedTypes returns the types whose row groups a resync does not wait for. The agent cannot compare an incomplete
