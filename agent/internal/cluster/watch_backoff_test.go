@@ -25,7 +25,8 @@ func TestWatch_BacksOffIfEveryListLeadsToFailingWatch(t *testing.T) {
 				if !isWatch(r.URL.Query()) || !strings.HasSuffix(r.URL.Path, broken+"/configmaps") {
 					return false
 				}
-				_, _ = w.Write([]byte(`{"type":"ERROR","object":` + failureStatus(500, "InternalError", "broken") + "}\n"))
+				status := failureStatus(500, "InternalError", "broken")
+				_, _ = w.Write([]byte(`{"type":"ERROR","object":` + status + "}\n"))
 				return true
 			}
 

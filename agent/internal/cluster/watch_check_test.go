@@ -330,7 +330,8 @@ func TestWatchCheck_UsesHalfOfInventoryRate(t *testing.T) {
 
 func TestWatchCheck_SkipsWatchThatIsKnownToFail(t *testing.T) {
 	f, m := newCheckFixture(t)
-	m.stubResponses(-1, isWatch, fixedResponse(http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later")))
+	m.stubResponses(-1, isWatch,
+		fixedResponse(http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later")))
 	f.run()
 	f.awaitFailures("configMap/")
 	f.updateConfigMap("cm-0", "changed")
