@@ -110,6 +110,7 @@ func parseDSN(text string, settings Settings) (*Connection, error) {
 				return nil, err
 			}
 			delete(cfg.Params, name)
+		case strings.EqualFold(name, "autocommit"): // The server accepts this system variable in camel case too.
 		case camelCasePattern.MatchString(name):
 			unknown = name
 		}

@@ -31,6 +31,19 @@ func TestParse_TranslatesToTheGoDriver(t *testing.T) {
 		"jdbc:mariadb://[::1]:3307/cd?sslMode=disable":                              "u@tcp([::1]:3307)/cd",
 		"jdbc:mysql://db/cd?useSSL=false&connectTimeout=2500":                       plain + "?timeout=2.5s",
 
+		// These modes were compared with Connector/J 8.0 and 9.7, and with the MariaDB driver 2.7 and 3.5.
+		"jdbc:mysql://db/cd?sslMode=DISABLED&requireSSL=true":         plain,
+		"jdbc:mysql://db/cd?sslmode=disabled&requireSSL=true":         required,
+		"jdbc:mysql://db/cd?require%53SL=true":                        required,
+		"jdbc:mysql:aurora://db/cd?useSSL=true":                       verified,
+		"jdbc:mariadb://db/cd?useSSL=true&sslMode=disable":            verified,
+		"jdbc:mariadb://db/cd?useSSL=true&sslMode=trust":              verified,
+		"jdbc:mariadb://db/cd?useSSL=true&trustServerCertificate=yes": verified,
+		// Only the MariaDB driver has these options.
+		"jdbc:mysql://db/cd?useSSL=true&serverSslCert=/ca.pem": verified,
+		"jdbc:mysql://db/cd?useSSL=true&permitMysqlScheme":     verified,
+
+		plain + "?autoCommit=true":                               plain + "?autoCommit=true",
 		plain + "?wait_timeout=5&tls=true":                       plain + "?wait_timeout=5&tls=true",
 		plain + "?useSSL=false&characterEncoding=utf8":           plain,
 		plain + "?serverTimezone=Europe/Berlin&sslMode=REQUIRED": required,
@@ -47,7 +60,8 @@ func TestParse_TranslatesToTheGoDriver(t *testing.T) {
 func TestParse_KeepsCredentials(t *testing.T) {
 	for text, want := range map[string]string{
 		"jdbc:mysql://db/cd?user=u&password=p%40%2F%26:?": "p@/&:?",
-		"jdbc:mysql://u:p%2F@+@db/cd":                     "p/@+",
+		"jdbc:mysql://u:p%2F@+@db/cd":                     "p/@ ",
+		"mysql://u:p%2F@+@db/cd":                          "p/@+",
 		"jdbc:mariadb://db/cd?user=u&password=100%+":      "100%+",
 		"u:a://b@tcp(db)/cd?useUnicode=true":              "a://b",
 		"u:a)/b?c/d@tcp(db)/cd":                           "a)/b?c/d",
@@ -91,6 +105,7 @@ func TestParse_RejectsWithCauseAndWithoutPassword(t *testing.T) {
 		"jdbc:mysql:///cd?socketFactory=x":               "socketFactory is not supported",
 		url + "password=s3cret%":                         "percent-encoding",
 		url + "password=x&ssls3cret":                     "one of the options is not a known TLS option",
+		"jdbc:mysql://u:x?ssls3cret@db/cd":               "one of the options is not a known TLS option",
 		url + "sslMod=REQUIRED":                          "sslMod is not a known TLS option",
 		url + "sslMode=REQUIRE":                          "sslMode must be",
 		url + "requireSSL=ture":                          "requireSSL must be true or false",

@@ -79,11 +79,11 @@ func (o options) has(name string) bool {
 	return ok
 }
 
-// describe returns the subject for an error about an option. It omits an unknown name if the options include a
-// password, because the name could be the part of the password that follows an unescaped ampersand.
+// describe returns the subject for an error about an option. It omits an unknown name that could be the part of a
+// password after an unescaped "&" or "?". That is possible if the options include a password, or the "@" that ends one.
 func (o options) describe(name string) string {
-	for key := range o {
-		if strings.HasSuffix(key, "password") && !isJDBCOption(name) {
+	for key, opt := range o {
+		if (strings.HasSuffix(key, "password") || strings.Contains(key+opt.value, "@")) && !isJDBCOption(name) {
 			return "one of the options"
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -69,17 +70,32 @@ func (c *Connection) applyTLS(o options, settings Settings, d driver, defaultMod
 	return nil
 }
 
-// tlsMode returns the Go driver's equivalent of the TLS options, or "" if they select no mode. As in both JDBC
-// drivers, sslMode overrides the older options. If the older options contradict each other, the strongest applies.
+// tlsMode returns the Go driver's equivalent of the TLS options, or "" if they select no mode. If the options
+// contradict each other, the strongest applies, unless the JDBC driver would ignore it in favor of sslMode.
 func (o options) tlsMode(d driver) (string, error) {
-	if o.has("sslMode") {
-		mode := sslModes[strings.ReplaceAll(strings.ToLower(o.get("sslMode")), "-", "_")]
-		if mode == "" {
-			return "", errors.New("the option sslMode must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or " +
-				"VERIFY_IDENTITY (for MariaDB: disable, trust, verify-ca or verify-full)")
-		}
+	// The MariaDB driver also accepts jdbc:mysql URLs, and Connector/J has none of these options.
+	if slices.ContainsFunc([]string{"serverSslCert", "trustStore", "permitMysqlScheme"}, o.has) {
+		d = mariaDB
+	}
+	mode := sslModes[strings.ReplaceAll(strings.ToLower(o.get("sslMode")), "-", "_")]
+	switch {
+	case mode == "" && o.has("sslMode"):
+		return "", errors.New("the option sslMode must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or " +
+			"VERIFY_IDENTITY (for MariaDB: disable, trust, verify-ca or verify-full)")
+	// Only Connector/J lets sslMode override the older options, and its option names are case-sensitive.
+	case d == connectorJ && o["sslmode"].name == "sslMode":
 		return mode, nil
 	}
+	legacyMode, err := o.legacyTLSMode(d)
+	byStrength := []string{tlsDisabled, tlsPreferred, tlsRequired, tlsVerified}
+	if slices.Index(byStrength, legacyMode) > slices.Index(byStrength, mode) {
+		mode = legacyMode
+	}
+	return mode, err
+}
+
+// legacyTLSMode is like tlsMode, but reads only the options that sslMode has replaced.
+func (o options) legacyTLSMode(d driver) (string, error) {
 	enabled := map[string]bool{}
 	for _, name := range []string{"useSSL", "requireSSL", "verifyServerCertificate", "trustServerCertificate"} {
 		switch strings.ToLower(o.get(name)) {
@@ -92,8 +108,10 @@ func (o options) tlsMode(d driver) (string, error) {
 	}
 	// With useSSL=true, the MariaDB driver verifies the server, but Connector/J 8 does not even require TLS.
 	isStrict := enabled["useSSL"] && d == mariaDB
+	// Unlike Connector/J, the MariaDB driver does not read "yes" as true.
+	trustsAnyServer := enabled["trustServerCertificate"] && !strings.EqualFold(o.get("trustServerCertificate"), "yes")
 	switch {
-	case enabled["verifyServerCertificate"], isStrict && !enabled["trustServerCertificate"]:
+	case enabled["verifyServerCertificate"], isStrict && !trustsAnyServer:
 		return tlsVerified, nil
 	case enabled["requireSSL"], isStrict:
 		return tlsRequired, nil

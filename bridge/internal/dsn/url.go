@@ -26,9 +26,11 @@ var (
 	// schemePattern matches the schemes of Connector/J, the MariaDB driver, and drivers that wrap them. The last part
 	// is an optional mode, such as "replication" or "aurora".
 	schemePattern = regexp.MustCompile(
-		`^(?i)(?:jdbc:(?:aws-wrapper:|p6spy:|otel:|tracing:)?)?(mysql|mariadb)(?::[a-z-]+)?://`)
-	databasePattern = regexp.MustCompile(`^[\pL\pN_$-]+$`)
-	hostPattern     = regexp.MustCompile(`^[\w.-]+$`)
+		`^(?i)(?:jdbc:(?:aws-wrapper:|p6spy:|otel:|tracing:)?)?(?:mysql|mariadb)(?::[a-z-]+)?://`)
+	// mariaDBSchemePattern matches the schemes that Connector/J does not accept.
+	mariaDBSchemePattern = regexp.MustCompile(`(?i)mariadb|:(?:aurora|sequential|failover):`)
+	databasePattern      = regexp.MustCompile(`^[\pL\pN_$-]+$`)
+	hostPattern          = regexp.MustCompile(`^[\w.-]+$`)
 )
 
 func parseURL(text string, settings Settings) (*Connection, error) {
@@ -43,7 +45,7 @@ func parseURL(text string, settings Settings) (*Connection, error) {
 			prefix, Formats)
 	}
 	d := connectorJ
-	if strings.EqualFold(scheme[1], "mariadb") {
+	if mariaDBSchemePattern.MatchString(scheme[0]) {
 		d = mariaDB
 	}
 	location, query, _ := strings.Cut(text[len(scheme[0]):], "?")
@@ -58,7 +60,11 @@ func parseURL(text string, settings Settings) (*Connection, error) {
 	authority, database, _ := strings.Cut(location, "/")
 	hosts := strings.Split(authority, ",")
 	c := &Connection{Config: mysql.NewConfig(), HasSeveralHosts: len(hosts) > 1}
-	if err := setHost(c.Config, hosts[0]); err != nil {
+	unescape := url.PathUnescape
+	if d == connectorJ && strings.HasPrefix(strings.ToLower(text), "jdbc:") {
+		unescape = url.QueryUnescape // Connector/J reads a plus sign as a space, even before the host.
+	}
+	if err := setHost(c.Config, hosts[0], unescape); err != nil {
 		return nil, err
 	}
 	if !databasePattern.MatchString(database) {
@@ -75,12 +81,12 @@ func parseURL(text string, settings Settings) (*Connection, error) {
 }
 
 // setHost sets the address and the credentials from text in the format [USER[:PASSWORD]@]HOST[:PORT].
-func setHost(cfg *mysql.Config, text string) error {
+func setHost(cfg *mysql.Config, text string, unescape func(string) (string, error)) error {
 	if at := strings.LastIndexByte(text, '@'); at >= 0 {
 		user, password, _ := strings.Cut(text[:at], ":")
 		var userErr, passwordErr error
-		cfg.User, userErr = url.PathUnescape(user)
-		cfg.Passwd, passwordErr = url.PathUnescape(password)
+		cfg.User, userErr = unescape(user)
+		cfg.Passwd, passwordErr = unescape(password)
 		if userErr != nil || passwordErr != nil {
 			return errInvalidEscape
 		}
@@ -113,9 +119,11 @@ func parseOptions(query string, d driver) (options, error) {
 		if name = strings.TrimSpace(name); name == "" {
 			continue
 		}
-		if d == connectorJ { // The MariaDB driver does not decode values.
-			var err error
-			if value, err = url.QueryUnescape(value); err != nil {
+		if d == connectorJ { // The MariaDB driver does not decode options.
+			var nameErr, valueErr error
+			name, nameErr = url.QueryUnescape(name)
+			value, valueErr = url.QueryUnescape(value)
+			if nameErr != nil || valueErr != nil {
 				return nil, errInvalidEscape
 			}
 		}
