@@ -510,3 +510,21 @@ func TestDoctor_ChecksAreDocumented(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctor_AcceptsTheEndpointDuringCARotation(t *testing.T) {
+	c := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
+	c.Agents.Advertise = c.Agents.Address
+	b := bridgetest.RunVersion(t, c, "v0.9.0")
+	b.WaitForReady()
+	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
+	b.WaitFor("the bridge listens for agents", func() bool {
+		out, _ := runCLI(t, "doctor")
+		return !strings.Contains(out, "agents-reach")
+	})
+	for _, args := range []string{"ca generate", "doctor", "doctor --agents-address " + c.Agents.Address} {
+		if out, code := runCLI(t, args); code != 0 {
+			t.Errorf("fairlead %s: exit code %d\n%s", args, code, out)
+		}
+	}
+}

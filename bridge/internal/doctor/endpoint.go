@@ -66,7 +66,8 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 		return errorFinding(fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
 			"use the port of agents.address (9091), not the admin or metrics port; a proxy must use TLS passthrough unless agents.proxied and clouddriver.tls.proxied are set")
 	}
-	if pin := env.AgentEndpoint.CAPin; proof.Pin(chain[len(chain)-1]) != pin {
+	// Older bridges report several pins during a CA rotation.
+	if pin := env.AgentEndpoint.CAPin; proof.Pinned(chain[len(chain)-1:], pin) == "" {
 		return errorFinding(fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
 			env.AgentEndpoint.Address, pin),
 			"correct the address if it points to another installation's bridge; if a proxy terminates TLS, set agents.proxied and clouddriver.tls.proxied")

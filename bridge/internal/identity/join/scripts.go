@@ -88,7 +88,9 @@ func (in *Installation) helmScript(n resourceNames) string {
 	if in.ImagePullSecret != "" {
 		lines = append(lines, "--set-string 'image.pullSecrets[0].name="+in.ImagePullSecret+"'")
 	}
-	lines = append(lines, "--set bridge.address='"+in.BridgeAddress+"'", "--set bridge.caPin='"+in.CAPin+"'")
+	// During a CA rotation, commas separate several pins. Helm would read each comma as the end of the value.
+	pins := strings.ReplaceAll(in.CAPin, ",", `\,`)
+	lines = append(lines, "--set bridge.address='"+in.BridgeAddress+"'", "--set bridge.caPin='"+pins+"'")
 	if in.BehindTLSProxy {
 		lines = append(lines, "--set bridge.proxied=true")
 	}

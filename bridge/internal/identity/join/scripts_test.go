@@ -143,3 +143,18 @@ func TestScripts_KeepAccountNameAsText(t *testing.T) {
 		}
 	}
 }
+
+// Helm splits the value of --set at every comma that is not escaped.
+func TestScripts_PassSeveralPinsToHelmAsOneValue(t *testing.T) {
+	b := newFakeBridge()
+	b.status.CaPin = "sha256:1a,sha256:2b"
+	var arguments string
+	for _, script := range b.enroll(t, newAgent()).Scripts {
+		read, _, err := runScript(t, script, "")
+		must.NoError(t, err)
+		arguments += read("arguments")
+	}
+	if want := `--set bridge.caPin=sha256:1a\,sha256:2b `; !strings.Contains(arguments, want) {
+		t.Errorf("no %q in the arguments:\n%s", want, arguments)
+	}
+}

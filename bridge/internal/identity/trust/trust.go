@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -283,7 +284,8 @@ func (t *Manager) PresentedPin() string {
 	if t.cfg.Agents.Plaintext || t.cfg.Agents.Proxied {
 		return ""
 	}
-	return t.Pin()
+	active, _, _ := strings.Cut(t.Pin(), ",")
+	return active
 }
 
 func (t *Manager) certificateExpiry() float64 {
