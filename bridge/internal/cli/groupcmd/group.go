@@ -120,8 +120,10 @@ To change a group that is defined in the bridge configuration, edit that configu
 		},
 	}
 	flags := set.Flags()
-	flags.StringSliceVar(&d.AccountPatterns, "accounts", nil, "include accounts whose names match these patterns")
-	flags.StringSliceVar(&d.ExcludePatterns, "except", nil, "exclude accounts whose names match these patterns")
+	cmdutil.AccountPatternsVar(flags, &d.AccountPatterns, "accounts", nil,
+		"include accounts whose names match these patterns")
+	cmdutil.AccountPatternsVar(flags, &d.ExcludePatterns, "except", nil,
+		"exclude accounts whose names match these patterns")
 	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts served by agents in zones that match these patterns")
 	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
 	flags.StringSliceVar(&d.Waves, "waves", nil,

@@ -69,7 +69,8 @@ func NewAdoptCommand(o *cmdutil.Options) *cobra.Command {
 	flags.BoolVar(&a.apply, "apply", false, "migrate the accounts that are ready")
 	flags.BoolVar(&a.rollback, "rollback", false, "return migrated accounts to the built-in provider")
 	flags.BoolVar(&a.skipConfirmation, "yes", false, "confirm --rollback")
-	flags.StringSliceVar(&a.accountPatterns, "accounts", []string{"*"}, "account name patterns (* is a wildcard)")
+	cmdutil.AccountPatternsVar(flags, &a.accountPatterns, "accounts", []string{"*"},
+		"account name patterns (* is a wildcard)")
 	flags.StringVar(&a.waveSize, "wave", "10%", "number or percentage of accounts that --apply migrates in each wave")
 	flags.DurationVar(&a.waitTimeout, "wait", 2*time.Minute, "how long --apply waits for a wave to become usable")
 	flags.DurationVar(&a.monitorPeriod, "watch", 30*time.Second, "how long --apply monitors a wave before starting the next")

@@ -80,7 +80,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	flags.BoolVar(&m.applyMode, "apply", false, "migrate the accounts that are ready")
 	flags.BoolVar(&m.rollbackMode, "rollback", false, "roll back migrated accounts")
 	flags.BoolVar(&m.listMode, "list", false, "list waves and the status of their accounts")
-	flags.StringSliceVar(&m.scope.Accounts, "accounts", nil,
+	cmdutil.AccountPatternsVar(flags, &m.scope.Accounts, "accounts", nil,
 		"account name patterns (* is a wildcard); --plan defaults to all accounts")
 	flags.Uint64Var(&m.waveID, "wave", 0, "wave number for --rollback or --list")
 	flags.Var((*cmdutil.PathList)(&m.agentConfigFiles), "agent-config",

@@ -85,7 +85,7 @@ the accounts that match --accounts.`,
 			})
 		},
 	}
-	create.Flags().StringSliceVar(&accounts, "accounts", nil,
+	cmdutil.AccountPatternsVar(create.Flags(), &accounts, "accounts", nil,
 		"account name patterns that the token covers (* is a wildcard)")
 	create.Flags().DurationVar(&ttl, "ttl", 0, "token lifetime, such as 30d (0 means that the token never expires)")
 	create.Flags().StringVar(&description, "description", "", "description to show in \"fairlead token list\"")
