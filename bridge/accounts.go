@@ -37,6 +37,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 			MaxBytes: b.cfg.Accounts.MaximumBytes, MaxBytesPerIdentity: b.cfg.Accounts.MaximumBytesOfIdentity,
 		},
 		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
+		ClustersTable:     cats.TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
 		IsPluginActive:    b.pluginCallTracker.IsPluginConnected,
 		FindGroup:         group.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
 		PolicyFor:         b.policies.ForAccount,

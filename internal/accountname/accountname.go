@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // maxFirstColonIndex is the last position at which the first colon of a name may appear. Clouddriver keeps everything
@@ -36,6 +37,21 @@ func Validate(name string) error {
 func ValidatePattern(pattern string) error {
 	return validate(pattern, findCharacterProblem(strings.ReplaceAll(pattern, "*", "x")))
 }
+
+// Fold returns the same text for all names that Spinnaker cannot tell apart. Clouddriver's tables ignore case and
+// accents. Fiat checks permissions with Java's equalsIgnoreCase, which equates further letters, such as "ı" and "i".
+// For an ASCII name, the result is the name in lowercase.
+func Fold(name string) string {
+	folded := cats.Fold(name)
+	// Georgian has three cases, which only the two rules together connect, so it needs a second pass.
+	for range 2 {
+		folded = cats.Fold(strings.ToLower(strings.ToUpper(folded)))
+	}
+	return folded
+}
+
+// Conflict reports whether Spinnaker would treat two names as the same account.
+func Conflict(a, b string) bool { return a == b || Fold(a) == Fold(b) }
 
 func validate(value, problem string) error {
 	switch {
@@ -72,6 +88,8 @@ func findCharacterProblem(text string) string {
 		case strings.ContainsRune(`/\%;`, r):
 			return fmt.Sprintf("must not contain '%c', because Clouddriver rejects it in URL paths, where pipelines "+
 				"send the account name", r)
+		case r == '\u0345':
+			return "must not contain U+0345, because Clouddriver's tables ignore it, but Fiat reads it as a letter"
 		case r == ',':
 			return "must not contain ',', because Spinnaker separates a user's allowed accounts with commas"
 		case strings.ContainsRune("*?[", r):

@@ -3,9 +3,11 @@ package accountname_test
 import (
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 func TestValidate_AcceptsNamesThatClouddriverServes(t *testing.T) {
@@ -48,5 +50,20 @@ func TestValidatePattern_AllowsOnlyTheAsteriskWildcard(t *testing.T) {
 		if err := accountname.ValidatePattern(pattern); (err == nil) != valid {
 			t.Errorf("%q: got %v, want valid: %t", pattern, err, valid)
 		}
+	}
+}
+
+func TestConflict_CoversTheDatabaseAndFiat(t *testing.T) {
+	for r := range rune(0x20000) {
+		// Java's equalsIgnoreCase converts each character to uppercase and then to lowercase.
+		name, inFiat := string(r)+"x", string(unicode.ToLower(unicode.ToUpper(r)))+"x"
+		for _, other := range []string{inFiat, cats.Fold(name)} {
+			if accountname.Validate(name) == nil && !accountname.Conflict(name, other) {
+				t.Errorf("%+q does not conflict with %+q", name, other)
+			}
+		}
+	}
+	if accountname.Conflict("zürich", "zuerich") {
+		t.Error("different names conflict")
 	}
 }

@@ -45,7 +45,8 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	// The bridge restarts, and the wrong agent connects first, even before the accounts are loaded.
 	unloaded := accounts.New(accounts.Options{Store: d.Open(t), Cache: &fakeCache{}, Directory: newDirectory(t, d,
 		"b2"),
-		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
+		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters",
+		Log: slog.New(slog.DiscardHandler)})
 	for name, restarted := range map[string]*accounts.Registry{"has read nothing": unloaded,
 		"has read all": startRegistry(t, d, "b3", &fakeCache{})} {
 		if declareProd(t, restarted, "staging", staging()) == "" {

@@ -129,7 +129,7 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 		if reason, err := r.CheckGroupNameConflict(ctx, name); reason != "" || err != nil {
 			return reason, err
 		}
-		others, err := r.opts.Store.ConflictingCachedNames(ctx, r.opts.ApplicationsTable, name)
+		others, err := r.opts.Store.ConflictingCachedNames(ctx, r.opts.ApplicationsTable, r.opts.ClustersTable, name)
 		if err != nil {
 			return "", err
 		}

@@ -93,6 +93,7 @@ func newDirectory(t *testing.T, d *storetest.DB, name string) *directory.Directo
 func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options) *accounts.Registry {
 	t.Helper()
 	dir := newDirectory(t, d, name)
+	opts.ClustersTable = "cats_v1_clusters"
 	opts.Store, opts.Directory, opts.ApplicationsTable, opts.Log = d.Open(t), dir, "cats_v1_applications",
 		slog.New(slog.DiscardHandler)
 	if opts.Cache == nil {

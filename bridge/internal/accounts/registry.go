@@ -86,6 +86,8 @@ type Options struct {
 	// ApplicationsTable is Clouddriver's application table, which is used to find the names of Clouddriver's own
 	// accounts.
 	ApplicationsTable string
+	// ClustersTable is Clouddriver's cluster table, which serves the same purpose for long names.
+	ClustersTable string
 	// IsPluginActive reports whether the Clouddriver plugin calls this bridge, which it does only if the Armory Scale
 	// Agent plugin is disabled. A nil function means false.
 	IsPluginActive func() bool

@@ -50,7 +50,7 @@ func newFixture(t *testing.T, d *storetest.DB, agentWaitTimeout time.Duration) *
 	w.directory = directory.New(directory.Options{Store: w.store, BridgeName: "bridge", Version: "1",
 		Log: w.log.Logger()})
 	w.registry = accounts.New(accounts.Options{Store: w.store, Directory: w.directory,
-		ApplicationsTable: "cats_v1_applications", Log: w.log.Logger()})
+		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: w.log.Logger()})
 	history := NewHistory(w.store, "bridge", time.Hour, w.log.Logger())
 	var err error
 	if w.Router, err = New(Config{AgentWaitTimeout: agentWaitTimeout, Accounts: w.registry, History: history,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/cats"
 )
@@ -30,10 +31,10 @@ type Account struct {
 	Revision          uint64
 }
 
-// FoldAccountName normalizes an account or group name, so that the names that Clouddriver's tables cannot tell apart
-// are equal. Those tables ignore case and accents. For an ASCII name, the result is the name in lowercase.
+// FoldAccountName normalizes an account or group name, so that the names that Spinnaker cannot tell apart are equal.
+// For an ASCII name, the result is the name in lowercase.
 func FoldAccountName(name string) string {
-	folded := cats.Fold(name)
+	folded := accountname.Fold(name)
 	if len(folded) > limits.AccountNameBytes {
 		// Folding expands some characters, and the result must fit the column. No name contains a slash.
 		return fmt.Sprintf("/%x", sha256.Sum256([]byte(folded)))
@@ -258,8 +259,12 @@ func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 }
 
 // ConflictingCachedNames returns the accounts that have rows in Clouddriver's cache and whose names differ from name
-// only in case. Searching the cache also finds accounts that are defined in Clouddriver's own configuration.
-func (s *Store) ConflictingCachedNames(ctx context.Context, table, name string) ([]string, error) {
+// only in case or accents. Searching the cache also finds accounts that are defined in Clouddriver's own configuration.
+// table is the applications table. clustersTable identifies the accounts whose names were shortened.
+func (s *Store) ConflictingCachedNames(ctx context.Context, table, clustersTable, name string) ([]string, error) {
+	if _, complete := cats.AgentPrefix(name, ""); !complete {
+		return s.conflictingShortenedNames(ctx, clustersTable, name)
+	}
 	agents, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT agent FROM `+quoteIdentifier(table)+
 		` WHERE agent LIKE ?`, likePrefix(name+"/")))
 	if IsNoTable(err) {

@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // A rebuilt table or index gets a new ID. If all IDs stay, the migration's duration does not depend on table sizes.
@@ -69,6 +71,42 @@ func TestMigrate_WidensNamesWithoutRebuildingTables(t *testing.T) {
 	for name, want := range map[string]string{"prod_eu.1": "Prod_EU.1", "ZURICH": "zürich", "zuerich": ""} {
 		if got, err := s.FindAccountName(t.Context(), name); err != nil || got != want {
 			t.Errorf("FindAccountName(%q) = %q, %v; want %q", name, got, err, want)
+		}
+	}
+}
+
+// Fiat compares names with Java's equalsIgnoreCase, so it would grant the permissions of one account on the other.
+func TestPutAccount_RejectsNamesThatFiatTreatsAsEqual(t *testing.T) {
+	s := storetest.Start(t).NewDatabase(t).Open(t)
+	_, err := s.PutAccount(t.Context(), "admin", "{}", "agent", nil)
+	must.NoError(t, err)
+	if _, err := s.PutAccount(t.Context(), "admın", "{}", "agent", nil); !errors.Is(err, store.ErrNameConflict) {
+		t.Errorf("got %v, want a name conflict", err)
+	}
+	must.NoError(t, s.CreateGroup(t.Context(), store.Group{Name: "canlı", Definition: "{}"}))
+	for name, want := range map[string]string{"CANLI": "canlı", "canl": ""} {
+		if got, err := s.FindGroupName(t.Context(), name); err != nil || got != want {
+			t.Errorf("FindGroupName(%q) = %q, %v; want %q", name, got, err, want)
+		}
+	}
+}
+
+func TestConflictingCachedNames_FindsShortenedNames(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	s := d.Open(t)
+	const applications, clusters = "cats_v1_applications", "cats_v1_clusters"
+	prefix := "eks:" + strings.Repeat("n", 100)
+	cached := prefix + "-prod"
+	for table, id := range map[string]string{applications: "kubernetes.v2:logical:applications:web",
+		clusters: "kubernetes.v2:logical:clusters:" + cats.IDPart(cached) + ":web:service web"} {
+		must.NoError(t, s.EnsureTables(t.Context(), table))
+		d.Exec(t, "INSERT INTO "+table+" (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '', 0)", id,
+			cats.AgentName(cached, cats.Clusters, false))
+	}
+	for name, want := range map[string][]string{prefix + "-PRÖD": {cached}, cached: nil, prefix + "-test": nil} {
+		got, err := s.ConflictingCachedNames(t.Context(), applications, clusters, name)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
 		}
 	}
 }

@@ -51,9 +51,33 @@ func newAccountSelector(table, account, relType string) accountSelector {
 	return s
 }
 
-// idHasAccountCondition returns the SQL condition that the fourth part of an ID, its account, equals an argument.
+// idAccountExpression returns the SQL expression for the fourth part of an ID, which is its account.
+func idAccountExpression(column string) string {
+	return "SUBSTRING_INDEX(SUBSTRING_INDEX(" + column + ", ':', 4), ':', -1)"
+}
+
+// idHasAccountCondition returns the SQL condition that the account of an ID is exactly the argument.
 func idHasAccountCondition(column string) string {
-	return "CAST(SUBSTRING_INDEX(SUBSTRING_INDEX(" + column + ", ':', 4), ':', -1) AS BINARY) = CAST(? AS BINARY)"
+	return "CAST(" + idAccountExpression(column) + " AS BINARY) = CAST(? AS BINARY)"
+}
+
+// conflictingShortenedNames implements ConflictingCachedNames for a name that the agent column cuts off. It returns at
+// most one account. The query uses the index on that column.
+func (s *Store) conflictingShortenedNames(ctx context.Context, clustersTable, name string) (others []string,
+	err error) {
+	prefix, _ := cats.AgentPrefix(name, "")
+	query := "SELECT id FROM " + quoteIdentifier(clustersTable) + " WHERE agent LIKE ? AND " +
+		idAccountExpression("id") + " = ? AND NOT (" + idHasAccountCondition("id") + ") LIMIT 1"
+	ids, err := collectStrings(s.db.QueryContext(ctx, query, likePrefix(prefix), cats.IDPart(name), cats.IDPart(name)))
+	if err != nil && !IsNoTable(err) {
+		return nil, fmt.Errorf("cannot find accounts similar to %q in %s: %w", name, clustersTable, err)
+	}
+	for _, id := range ids {
+		if account, _, err := cats.ParseID(id); err == nil {
+			others = append(others, account)
+		}
+	}
+	return others, nil
 }
 
 // queryAccount runs a statement that ends in "LIMIT ?", restricted by the selector's condition.

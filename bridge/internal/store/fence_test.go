@@ -173,11 +173,13 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	for _, agent := range []string{"STAGE/KubernetesCoreCachingAgent[1/1]", "stage2/KubernetesCoreCachingAgent[1/1]"} {
 		d.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES ('x', ?, '', '', 0)`, agent)
 	}
-	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "stage"); err != nil ||
+	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "cats_v1_clusters",
+		"stage"); err != nil ||
 		len(others) != 1 || others[0] != "STAGE" {
 		t.Errorf("conflicts with stage: %v, %v", others, err)
 	}
-	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "STAGE"); err != nil ||
+	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "cats_v1_clusters",
+		"STAGE"); err != nil ||
 		len(others) != 0 {
 		t.Errorf("conflicts with STAGE: %v, %v", others, err)
 	}

@@ -198,7 +198,8 @@ func TestService_AdmissionSeesChangesByOtherBridges(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	s := newTestService(t, d)
 	registry := accounts.New(accounts.Options{Store: s.opts.Store, Directory: s.opts.Directory,
-		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
+		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters",
+		Log: slog.New(slog.DiscardHandler)})
 	for name, activate := range map[string]bool{"deleted": true, "deactivated": true, "leaving": true,
 		"activated": false} {
 		if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: name, AgentConfigJSON: "{}",

@@ -10,10 +10,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/release"
 	"github.com/fairlead/fairlead/internal/truncate"
-	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -115,7 +115,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 		return "", err
 	}
 	for _, account := range accounts.Msg.GetAccounts() {
-		if cats.SameID(account.GetName(), name) {
+		if accountname.Conflict(account.GetName(), name) {
 			return fmt.Sprintf("account %q already exists. For another cluster, choose another name. "+
 				"In the same cluster, this replaces the account's labels and permissions; use the same install "+
 				"method and namespace as before, and then revoke the previous token", account.GetName()), nil
@@ -129,7 +129,7 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 		return "", err
 	}
 	for _, group := range groups.Msg.GetGroups() {
-		if cats.SameID(group.GetName(), name) {
+		if accountname.Conflict(group.GetName(), name) {
 			return fmt.Sprintf("group %q already exists. An account with the same name disables the group and "+
 				"receives its deployments; choose another name", group.GetName()), nil
 		}

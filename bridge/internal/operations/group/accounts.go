@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
-	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/internal/accountname"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -191,7 +191,7 @@ func isMember(r *groupspec.Spec, a *call.Account) bool {
 func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
 	members := membersOf(r, all)
 	nameTaken := slices.ContainsFunc(all, func(a call.Account) bool {
-		return cats.SameID(a.Declaration.GetName(), r.Name)
+		return accountname.Conflict(a.Declaration.GetName(), r.Name)
 	})
 	permissions, usable := commonPermissions(members)
 	allowed, emptyScope := commonScope(members)

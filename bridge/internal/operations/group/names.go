@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
-	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/internal/accountname"
 )
 
 // NameIndex looks up group names for the account registry. It is separate from Groups, because the account registry is
@@ -19,7 +19,7 @@ type NameIndex struct {
 // database, so it also finds a group that another bridge has just created.
 func (n NameIndex) FindGroupName(ctx context.Context, name string) (string, error) {
 	for _, spec := range n.ConfiguredSpecs() {
-		if cats.SameID(spec.Name, name) {
+		if accountname.Conflict(spec.Name, name) {
 			return spec.Name, nil
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/internal/accountname"
 )
 
 // maxDynamicGroups limits the number of groups that are created at run time, because each group adds an account to
@@ -89,7 +89,7 @@ func (r *Registry) Find(name string) (groupspec.Spec, bool) {
 
 // containsName reports whether any of the specs has the name, ignoring case.
 func containsName(specs []groupspec.Spec, name string) bool {
-	return slices.ContainsFunc(specs, func(r groupspec.Spec) bool { return cats.SameID(r.Name, name) })
+	return slices.ContainsFunc(specs, func(r groupspec.Spec) bool { return accountname.Conflict(r.Name, name) })
 }
 
 // Refresh reloads the dynamic groups from the database.
@@ -172,7 +172,7 @@ func (r *Registry) create(ctx context.Context, row store.Group) error {
 	others := slices.DeleteFunc(slices.Clone(r.dynamicRows), func(g store.Group) bool { return g.Name == row.Name })
 	r.mu.Unlock()
 	for _, other := range others {
-		if cats.SameID(other.Name, row.Name) {
+		if accountname.Conflict(other.Name, row.Name) {
 			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalidDefinition, row.Name, other.Name)
 		}
 	}

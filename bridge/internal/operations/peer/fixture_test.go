@@ -83,7 +83,7 @@ func newTestBridge(t *testing.T, d *storetest.DB, k *identity.Keyring, name stri
 	}
 	n.directory = directory.New(directory.Options{Store: n.store, BridgeName: name, Version: "1", Log: log})
 	n.registry = accounts.New(accounts.Options{Store: n.store, Directory: n.directory,
-		ApplicationsTable: "cats_v1_applications", Log: log})
+		ApplicationsTable: "cats_v1_applications", ClustersTable: "cats_v1_clusters", Log: log})
 	history := operations.NewHistory(n.store, name, time.Hour, log)
 	if n.router, err = operations.New(operations.Config{AgentWaitTimeout: agentWaitTimeout, Accounts: n.registry,
 		History: history, IsDistributed: func(string) bool {

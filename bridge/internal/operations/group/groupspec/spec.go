@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/accountname"
-	"github.com/fairlead/fairlead/proto/cats"
 )
 
 const (
@@ -123,7 +122,7 @@ func (s *Spec) Validate(others []Spec) (problems []error) {
 		problems = append(problems,
 			fmt.Errorf("name: %w; use the account name that pipelines will deploy to", err))
 	}
-	if slices.ContainsFunc(others, func(other Spec) bool { return cats.SameID(other.Name, s.Name) }) {
+	if slices.ContainsFunc(others, func(other Spec) bool { return accountname.Conflict(other.Name, s.Name) }) {
 		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
 	}
 	return problems

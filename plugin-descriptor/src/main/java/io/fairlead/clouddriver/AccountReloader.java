@@ -113,7 +113,8 @@ final class AccountReloader implements SmartInitializingSingleton, DisposableBea
       names.add(name);
       boolean present = loader.getCredentialsRepository().has(name);
       boolean unchanged = account.equals(synced.get(name)) && (present || rejected.contains(name));
-      // In the main branch after 2026.2, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps the old credentials.
+      // In the main branch after 2026.2, the loader only logs a failed save (BasicCredentialsLoader.parse) and keeps
+      // the old credentials.
       boolean stale = !unchanged && before.get(name) != null
           && before.get(name) == loader.getCredentialsRepository().getOne(name);
       if (unchanged || (loaded && present && !stale) || save(loader, parser, account)) {

@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
+import java.text.Normalizer;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -14,6 +15,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,6 +28,7 @@ import org.slf4j.LoggerFactory;
  */
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
+  private static final Pattern ACCENTS = Pattern.compile("\\p{InCombiningDiacriticalMarks}");
   // Ignores unknown properties, because account fields differ between Clouddriver versions.
   private static final ObjectMapper LENIENT_MAPPER =
       new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
@@ -55,14 +58,14 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     Collection<JsonNode> agentAccounts = withheld ? List.of() : accounts.snapshot().accounts.values();
     List<CredentialsDefinition> configuredAccounts = new ArrayList<>();
     configuredSource.get().forEach(a -> configuredAccounts.add((CredentialsDefinition) a));
-    Map<String, String> configuredNames = new HashMap<>(); // Keyed case-insensitively, as in the database.
-    configuredAccounts.forEach(a -> configuredNames.put(foldCase(a.getName()), a.getName()));
+    Map<String, String> configuredNames = new HashMap<>(); // The keys are folded names.
+    configuredAccounts.forEach(a -> configuredNames.put(foldName(a.getName()), a.getName()));
 
     List<CredentialsDefinition> all = new ArrayList<>();
     Set<String> names = new HashSet<>();
     for (JsonNode agentAccount : agentAccounts) {
       String name = agentAccount.path("name").asText();
-      String conflictingName = configuredNames.get(foldCase(name));
+      String conflictingName = configuredNames.get(foldName(name));
       if (conflictingName != null && !conflictingName.equals(name)) {
         warnOnce("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
             + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, conflictingName);
@@ -125,7 +128,12 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     }
   }
 
-  private static String foldCase(String name) {
-    return name == null ? "" : name.toLowerCase(Locale.ROOT);
+  /**
+   * Returns the same text for names that differ only in case or accents. Clouddriver's tables ignore both, and Fiat
+   * also equates letters that have the same uppercase form.
+   */
+  private static String foldName(String name) {
+    String decomposed = Normalizer.normalize(name == null ? "" : name, Normalizer.Form.NFKD);
+    return ACCENTS.matcher(decomposed).replaceAll("").toLowerCase(Locale.ROOT).toUpperCase(Locale.ROOT);
   }
 }

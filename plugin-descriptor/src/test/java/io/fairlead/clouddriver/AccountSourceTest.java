@@ -99,6 +99,15 @@ class AccountSourceTest {
   }
 
   @Test
+  void rejectsAgentAccountsThatTheDatabaseOrFiatConfusesWithConfiguredAccounts() {
+    for (String name : List.of("prod", "admin", "strasse")) {
+      configured.add(new FakeAccount(name, null));
+    }
+    bridge.accountLists.add(FakeBridge.list(true, "pr\u00f6d", "adm\u0131n", "stra\u00dfe", "proed"));
+    assertEquals("proed prod admin strasse", names(newSource(startWatcher(bridge.settings(Duration.ofSeconds(10))))));
+  }
+
+  @Test
   void reusesInstanceOfUnchangedAccount() throws InterruptedException {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
