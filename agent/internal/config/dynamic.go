@@ -44,5 +44,6 @@ func ParseDynamicAccount(a *linkv1.Assign) (Account, error) {
 		return Account{}, err
 	}
 	account.Kubeconfig, account.Revision = a.GetKubeconfig(), a.GetRevision()
+	account.removeDuplicateEntries()
 	return account, account.validate()
 }
