@@ -48,7 +48,9 @@ func testOutputEscaping(p *fixture) {
 		section(config, "prometheus")["enabled"], section(config, "prometheus")["port"] = true, testenv.FreePort(p.t)
 		accounts := section(config, "kubernetes")["accounts"].([]any)
 		section(config, "kubernetes")["accounts"] = append(accounts,
-			map[string]any{"name": "text-refusing", "kubeconfigFile": hostileKubeconfig, "kinds": []any{"deployment"}},
+			map[string]any{"name": "text-refusing", "kubeconfigFile": hostileKubeconfig, "kinds": []any{"deployment"},
+				"namespaces": []any{"default"}},
+			map[string]any{"name": "text-gateway", "kubeconfigFile": startHostileGateway(p)},
 			map[string]any{"name": "text" + hostileText, "kubeconfigFile": hostileKubeconfig})
 	}), "text-a")
 	a.awaitOutput("msg=attached account=text-a", "must not contain a line break")
@@ -56,13 +58,17 @@ func testOutputEscaping(p *fixture) {
 		if out := p.runCLI(b, "account", "list"); !strings.Contains(out, "alert(1)") {
 			return fmt.Errorf("no account has a problem: %s", out)
 		}
+		// An account's problem names only the cause of a list failure. The server's message is in the findings.
+		if out := p.runCLI(b, "account", "show", "text-refusing"); !strings.Contains(out, "alert(1)") {
+			return fmt.Errorf("the account has no list failure: %s", out)
+		}
 		return nil
 	})
 	p.createHostileDeployment()
 	p.applyHostileManifests(b, outputs)
 
 	for _, command := range []string{"account list", "account show text-a", "account show text-refusing", "status",
-		"doctor --all", "operations list", "audit list", "token list", "account dynamic"} {
+		"account show text-gateway", "doctor --all", "operations list", "audit list", "token list", "account dynamic"} {
 		for _, form := range []string{"", "-o wide", "-o json", "-o yaml"} {
 			outputs["fairlead "+command+" "+form] = p.runCLI(b, strings.Fields(command+" "+form)...)
 		}
@@ -93,7 +99,7 @@ func startHostileServer(p *fixture) (kubeconfig string) {
 		"/api/v1":       `{"kind":"APIResourceList","groupVersion":"v1","resources":[]}`,
 		"/apis/apps/v1": `{"kind":"APIResourceList","groupVersion":"apps/v1","resources":[{"name":"deployments","singularName":"deployment","namespaced":true,"kind":"Deployment","verbs":["list","watch"]}]}`,
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+	return startFakeAPIServer(p, func(w http.ResponseWriter, request *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if response, ok := discovery[request.URL.Path]; ok {
 			_, _ = io.WriteString(w, response)
@@ -102,7 +108,20 @@ func startHostileServer(p *fixture) (kubeconfig string) {
 		w.WriteHeader(http.StatusInternalServerError)
 		_ = json.NewEncoder(w).Encode(metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 			Status: "Failure", Code: http.StatusInternalServerError, Reason: "InternalError", Message: hostileText})
-	}))
+	})
+}
+
+// startHostileGateway starts a fake gateway that rejects every request with hostileText as the body, which the agent
+// quotes in the account's problem. It returns the path of a kubeconfig.
+func startHostileGateway(p *fixture) (kubeconfig string) {
+	return startFakeAPIServer(p, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, hostileText, http.StatusForbidden)
+	})
+}
+
+// startFakeAPIServer serves handler until the test ends, and returns the path of a kubeconfig for it.
+func startFakeAPIServer(p *fixture, handler http.HandlerFunc) (kubeconfig string) {
+	server := httptest.NewServer(handler)
 	p.t.Cleanup(server.Close)
 	config := api.NewConfig()
 	config.Clusters["c"] = &api.Cluster{Server: server.URL}
