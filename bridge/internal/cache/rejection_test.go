@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -56,7 +57,7 @@ func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		{edit(`"x":"1"`, `"spec":"1"`), "spec is not an object"},
 		{edit(`"x":"1"`, `"x":"\ud800"`), "unpaired surrogate"},
 		{edit(`"x":"1"`, `"x":"\ud83d\u0041"`), "unpaired surrogate"},
-		{edit(`"x":"1"`, `"`+strings.Repeat("x", 41_000)+`":"1"`), "field name longer than"},
+		{edit(`"x":"1"`, `"`+strings.Repeat("x", limits.BodyNameBytes+1)+`":"1"`), "field name longer than"},
 		{edit(`"x":"1"`, `"x":`+strings.Repeat("[", 600)+strings.Repeat("]", 600)), "nested deeper"},
 		{edit(`"x":"1"`, `"x":`+strings.Repeat("9", 600)), "number longer than"},
 		{edit(`"x":"1"`, `"x":"`+strings.Repeat("9", 70<<10)+`"`), "exceeds the limit of 65536 (cache.maximumBodyBytes)"},

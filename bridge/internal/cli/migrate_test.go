@@ -301,7 +301,7 @@ func TestMigrateArmory_ReadsAccountsFromFiles(t *testing.T) {
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --agent-config /nowhere", "--agent-config")
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --profile "+agent, "is an agent configuration")
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --apply", "--accounts")
-	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --accounts a,b!", "pattern")
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --accounts a,b%", "pattern")
 }
 
 func quoteJSON(t *testing.T, s string) string {

@@ -12,7 +12,7 @@ func selfChecks() []check {
 				return "requires a running bridge"
 			}
 			if c := env.Plugin.SelfCheck; !c.GetCommandsVerified() && c.GetError() == "" && len(c.GetWarnings()) == 0 {
-				return "no plugin has reported a result; Clouddriver may be starting, or the plugin is older than 0.3.0"
+				return "no plugin has reported a result; Clouddriver may be starting, or its plugin may be outdated"
 			}
 			return ""
 		},
