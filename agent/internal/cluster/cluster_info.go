@@ -44,16 +44,20 @@ func newInfoCollector(account string) *infoCollector {
 		changed:       make(chan struct{}, 1),
 		problems:      map[string]string{},
 		pendingFields: map[string]bool{},
-		listFailures:  listFailureSet{byWatch: map[*kindWatch]map[string]listFailure{}},
+		listFailures: listFailureSet{byWatch: map[*kindWatch]map[string]listFailure{},
+			failedChecks: map[*activeWatch]listFailure{}},
 	}
 }
 
-// isReadyToSend reports whether the cluster info is fully loaded or has a problem to report. The cluster info is not
-// sent before then, because a list that has not been loaded would look empty.
-func (f *infoCollector) isReadyToSend() bool {
+// snapshotToSend returns the cluster info if it is fully loaded or has a problem to report, and nil otherwise. Without
+// a problem, the bridge would take a list that has not been loaded for an empty list.
+func (f *infoCollector) snapshotToSend() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.pendingFields) == 0 || len(f.problems) > 0 || f.listFailures.blocksClusterInfo()
+	if len(f.pendingFields) > 0 && len(f.problems) == 0 && !f.listFailures.blocksClusterInfo() {
+		return nil
+	}
+	return f.snapshotLocked()
 }
 
 // update calls change with the lock held, and signals that the cluster info has changed.
@@ -79,6 +83,10 @@ func (f *infoCollector) setProblem(key, text string) {
 func (f *infoCollector) snapshot() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return f.snapshotLocked()
+}
+
+func (f *infoCollector) snapshotLocked() *linkv1.Facts {
 	failures, _ := f.listFailuresLocked()
 	return &linkv1.Facts{
 		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
@@ -130,7 +138,7 @@ func (f *infoCollector) run(ctx context.Context, sink Sink, debounceDelay time.D
 		if backoff.Sleep(ctx, debounceDelay) != nil {
 			return
 		}
-		if current := f.snapshot(); f.isReadyToSend() && !proto.Equal(current, lastSent) {
+		if current := f.snapshotToSend(); current != nil && !proto.Equal(current, lastSent) {
 			lastSent = current
 			sink.SetClusterInfo(proto.CloneOf(current))
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -86,7 +87,7 @@ func (w *kindWatch) recordAcceptedList(src *listWatcher) {
 // handleForbidden records that the kind is forbidden in every namespace, and drops the kind if all denials are final.
 func (w *kindWatch) handleForbidden(ctx context.Context, err error) {
 	w.state.setState("forbidden", err)
-	w.state.setLastDeniedListWatcher(&listWatcher{mapping: w.mapping, namespace: w.namespaces[0]})
+	w.state.setProbeTarget(w.mapping, w.namespaces)
 	if w.kindDropped || slices.ContainsFunc(w.scopes, func(s *namespaceScope) bool { return !s.denial.isFinal }) {
 		return
 	}
@@ -157,22 +158,22 @@ func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denial
 
 var errKindNeverRequested = errors.New("the kind has not been requested yet")
 
-// probeList checks access to the kind by listing a single resource. It returns errKindNeverRequested if the kind has
-// never been synced or forbidden.
+// probeList checks access to the kind by listing a single resource. It returns a denial only if every namespace is
+// forbidden, and errKindNeverRequested if the kind has never been synced or forbidden.
 func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) error {
 	s.mu.Lock()
-	src := s.lastSyncedListWatcher
-	if src == nil {
-		src = s.lastDeniedListWatcher
-	}
+	mapping, namespaces := s.probeMapping, s.probeNamespaces
 	s.mu.Unlock()
-	if src == nil {
-		return errKindNeverRequested
-	}
-	metadataSource := listWatcher{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
-	body, err := metadataSource.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
-	if err == nil {
-		_ = body.Close()
+	err := errKindNeverRequested
+	for _, namespace := range namespaces {
+		src := listWatcher{client: client, mapping: mapping, namespace: namespace, metadataOnly: true}
+		var body io.ReadCloser
+		if body, err = src.request(acceptMetadataList).Param("limit", "1").Stream(ctx); err == nil {
+			_ = body.Close()
+		}
+		if !isForbidden(err) {
+			break
+		}
 	}
 	return err
 }

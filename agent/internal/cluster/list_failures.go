@@ -37,6 +37,17 @@ type listFailure struct {
 	since  time.Time
 	// reported is set once the failure has lasted too long to be a brief interruption.
 	reported bool
+	// isFailedCheck is set if the watch is open, but the lists that check the watch fail.
+	isFailedCheck bool
+}
+
+// describe returns the cause and its fix for users.
+func (f listFailure) describe() (cause, fix string) {
+	cause, fix = f.cause.describe()
+	if f.isFailedCheck {
+		cause = "the watch cannot be checked for missed changes, because " + cause
+	}
+	return cause, fix
 }
 
 func (f listFailure) degradesAccount() bool { return f.cause != causeOmitted }
@@ -53,7 +64,7 @@ func (f listFailure) subject() string {
 }
 
 func (f listFailure) toProto() *linkv1.ListFailure {
-	cause, fix := f.cause.describe()
+	cause, fix := f.describe()
 	if f.detail != "" {
 		cause += " (" + f.detail + ")"
 	}
@@ -64,6 +75,8 @@ func (f listFailure) toProto() *linkv1.ListFailure {
 type listFailureSet struct {
 	// byWatch holds the failures of each watch by namespace.
 	byWatch map[*kindWatch]map[string]listFailure
+	// failedChecks holds the open watches whose checks keep failing.
+	failedChecks map[*activeWatch]listFailure
 	// undiscoveredKinds holds the kinds that have no watch, because discovery failed for their API group.
 	undiscoveredKinds []cats.Type
 	// namespacedKindCount is the number of namespaced kinds that the account should cache.
@@ -136,6 +149,7 @@ func (s *listFailureSet) reportedFailures() (list []listFailure) {
 	for _, kind := range s.undiscoveredKinds {
 		list = append(list, listFailure{kind: kind, cause: causeAPIUnavailable})
 	}
+	list = s.appendFailedChecks(list)
 	slices.SortFunc(list, compareFailures)
 	// The names of namespaces and CRDs have their own watch, so these two kinds can fail twice.
 	return slices.CompactFunc(list, func(a, b listFailure) bool { return a.subject() == b.subject() })
@@ -189,7 +203,7 @@ func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem strin
 			continue
 		}
 		if degrading++; degrading <= maxSummarizedFailures {
-			cause, _ := f.cause.describe()
+			cause, _ := f.describe()
 			summaries = append(summaries, "cannot cache "+f.subject()+": "+cause)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -58,8 +60,10 @@ type kindState struct {
 	// failed.
 	lastSyncedListWatcher *listWatcher
 	probeFailedAt         time.Time
-	// lastDeniedListWatcher describes the last forbidden request, so that a probe can repeat it.
-	lastDeniedListWatcher *listWatcher
+	// probeMapping and probeNamespaces describe the lists of the watch that last synced or was forbidden, so that a
+	// probe can repeat them.
+	probeMapping    *meta.RESTMapping
+	probeNamespaces []string
 	// listDuration is how long the API server took for the last list.
 	listDuration time.Duration
 	// progress tracks how up to date the sink is for this kind. It has its own lock and is not guarded by mu.
@@ -117,10 +121,10 @@ func (s *kindState) setLastSyncedListWatcher(src *listWatcher) {
 	s.lastSyncedListWatcher = src
 }
 
-func (s *kindState) setLastDeniedListWatcher(src *listWatcher) {
+func (s *kindState) setProbeTarget(mapping *meta.RESTMapping, namespaces []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lastDeniedListWatcher = src
+	s.probeMapping, s.probeNamespaces = mapping, namespaces
 }
 
 func (s *kindState) hasEverSynced() bool {

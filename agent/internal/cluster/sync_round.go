@@ -199,6 +199,7 @@ func (r *syncRound) publishLocked() {
 	if !r.synced || !r.hasStaleRows() {
 		r.state.markSynced()
 	}
+	r.state.setProbeTarget(r.mapping, r.namespaces)
 	r.state.setLastSyncedListWatcher(r.newListWatcher(r.client, r.watchedNamespace))
 	if !r.synced {
 		r.synced = true

@@ -35,6 +35,7 @@ const (
 type activeWatch struct {
 	// ctx is canceled when the watch ends.
 	ctx       context.Context
+	owner     *kindWatch
 	kind      cats.Type
 	mapping   *meta.RESTMapping
 	namespace string
@@ -47,6 +48,8 @@ type activeWatch struct {
 	hasFailure func() bool
 	// checkedAt is when the watch started or its last check began. Only runCheckRound uses it after the watch started.
 	checkedAt time.Time
+	// checkFailures counts the consecutive failed checks. Only recordCheck uses it.
+	checkFailures int
 }
 
 // watchChecker holds the state of an account's periodic watch checks.
@@ -69,7 +72,7 @@ func newWatchChecker() *watchChecker {
 // resource version at which the watch starts.
 func (w *kindWatch) registerForChecks(ctx context.Context, namespace, revision string) (unregister func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	active := &activeWatch{ctx: ctx, kind: w.kind, mapping: w.mapping, namespace: namespace,
+	active := &activeWatch{ctx: ctx, owner: w, kind: w.kind, mapping: w.mapping, namespace: namespace,
 		metadataOnly: w.metadataOnly, index: w.versionIndexes[namespace], checkedAt: time.Now(),
 		requestRelist: w.state.progress.requestRelist, hasFailure: func() bool { return w.hasFailure(namespace) }}
 	active.index.setRevision(revision)
@@ -79,6 +82,7 @@ func (w *kindWatch) registerForChecks(ctx context.Context, namespace, revision s
 	checker.watches[active] = true
 	return func() {
 		cancel()
+		w.cluster.infoCollector.clearCheckFailure(active)
 		checker.mu.Lock()
 		defer checker.mu.Unlock()
 		delete(checker.watches, active)
@@ -178,6 +182,7 @@ func (c *Cluster) runCheckRound(ctx context.Context, interval time.Duration) {
 		wg.Go(func() {
 			outcome := c.checkWatch(ctx, client, w, listModeFor(serverVersion, w.kind), func() { <-slots })
 			c.sharedState.metrics.watchChecks.WithLabelValues(string(outcome.result)).Inc()
+			c.recordCheck(w, outcome.err)
 			switch outcome.result {
 			case checkStale:
 				c.log.Warn("watch missed changes; relisting the kind", "kind", w.kind, "namespace", w.namespace,
