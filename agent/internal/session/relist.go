@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -65,6 +66,11 @@ func (s *Session) startRelist(wg *sync.WaitGroup, request *linkv1.Relist) {
 	wg.Go(func() {
 		defer cancel()
 		failures := a.Cluster.Relist(ctx, cats.Type(request.GetType()))
+		if errors.Is(ctx.Err(), context.Canceled) {
+			// The watches have stopped, or a newer relist has started. The failures would describe only the
+			// interruption, which the bridge reports itself when the account is detached.
+			return
+		}
 		s.accountLogger(a.name).Info("relisted resources for a resync", "account", a.name, "type", request.GetType(),
 			"failures", len(failures))
 		a.feedStateMachine(func(now time.Time) {
