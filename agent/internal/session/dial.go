@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"crypto/tls"
+	"errors"
+	"fmt"
 	"net"
 	"os"
 
@@ -43,13 +45,17 @@ func (d *dialer) proxyFor(address string) (*netproxy.Proxy, error) {
 
 // dial creates a client connection. certificate is the TLS client certificate, and may be nil.
 func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.ClientConn, error) {
+	proxy, err := d.proxyFor(address)
+	if err != nil {
+		return nil, err
+	}
 	transport := insecure.NewCredentials()
 	if !d.cfg.Plaintext {
 		cfg, err := d.cfg.Trust.TLSConfig(address, func() *tls.Certificate { return certificate })
 		if err != nil {
 			return nil, err
 		}
-		transport = newExplainingCredentials(cfg)
+		transport = newExplainingCredentials(cfg, proxy != nil)
 	}
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(transport),
@@ -67,10 +73,6 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		options = append(options, grpc.WithPerRPCCredentials(bearerCredentials{d.cfg.ProxyTokenSource,
 			d.cfg.Plaintext}))
 	}
-	proxy, err := d.proxyFor(address)
-	if err != nil {
-		return nil, err
-	}
 	if proxy != nil {
 		// The passthrough scheme leaves name resolution to the proxy.
 		return grpc.NewClient("passthrough:///"+address, append(options, grpc.WithContextDialer(proxy.Dial))...)
@@ -81,9 +83,11 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 // explainingCredentials are TLS credentials that explain a failed handshake, before gRPC reduces the error to text.
 type explainingCredentials struct {
 	credentials.TransportCredentials
+
+	usesProxy bool
 }
 
-func newExplainingCredentials(cfg *tls.Config) explainingCredentials {
+func newExplainingCredentials(cfg *tls.Config, usesProxy bool) explainingCredentials {
 	verify := cfg.VerifyConnection
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
 		err := verify(state)
@@ -92,13 +96,18 @@ func newExplainingCredentials(cfg *tls.Config) explainingCredentials {
 		}
 		return err
 	}
-	return explainingCredentials{credentials.NewTLS(cfg)}
+	return explainingCredentials{credentials.NewTLS(cfg), usesProxy}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c explainingCredentials) ClientHandshake(ctx context.Context, authority string,
 	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, raw)
+	if c.usesProxy && errors.As(err, &tls.RecordHeaderError{}) {
+		// Some web servers respond to CONNECT with 200 and a page, which looks like an open tunnel.
+		return nil, nil, fmt.Errorf("%w. Also check that the outbound proxy (HTTPS_PROXY) is a forward proxy, and not "+
+			"a web server or a login page", explainHandshakeError(err))
+	}
 	if err != nil {
 		return nil, nil, explainHandshakeError(err)
 	}
@@ -107,7 +116,7 @@ func (c explainingCredentials) ClientHandshake(ctx context.Context, authority st
 
 // Clone implements credentials.TransportCredentials.
 func (c explainingCredentials) Clone() credentials.TransportCredentials {
-	return explainingCredentials{c.TransportCredentials.Clone()}
+	return explainingCredentials{c.TransportCredentials.Clone(), c.usesProxy}
 }
 
 // flowControlWindowBytes is how much unread data a bridge may send, such as an operation's input or a page of requested

@@ -128,6 +128,15 @@ func TestDial_ExplainsProxyFailure(t *testing.T) {
 				expectProblem(append(c.wants, "the proxy "+c.scheme+"://"+p.Address, "HTTPS_PROXY")...)
 		})
 	}
+	t.Run("web server", func(t *testing.T) {
+		web := httptest.NewServer(nil)
+		t.Cleanup(web.Close)
+		setProxy(t, proxyURL("http", fakeproxy.Start(t, fakeproxy.Options{Target: web.Listener.Addr().String()})))
+		startAgent(t, "LOCALHOST:9091", func(c *Config, b *fakeBackend) {
+			useProxy(c, b)
+			c.Plaintext = false
+		}).expectProblem("does not accept TLS", "outbound proxy")
+	})
 	t.Run("unreachable", func(t *testing.T) {
 		stopped := httptest.NewServer(nil)
 		stopped.Close()
