@@ -230,6 +230,11 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 			merged.ServerVersion = existing.Facts.GetServerVersion()
 		}
 		facts = merged
+	} else if facts.GetProblem() != "" && len(facts.GetCustomResources()) == 0 {
+		// An agent reports a problem without waiting for its list of CRDs, so the custom kinds may be unknown. Keep the
+		// previous ones until the problem ends.
+		facts = proto.CloneOf(facts)
+		facts.CustomResources = existing.Facts.GetCustomResources()
 	}
 	if proto.Equal(existing.Facts, facts) {
 		return nil

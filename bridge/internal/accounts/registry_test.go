@@ -199,6 +199,8 @@ func testChangeNotifications(t *testing.T, d *storetest.DB) {
 	}
 	crd := []*linkv1.CustomResource{{KubernetesKind: "X.example.com"}}
 	step("its cluster's custom resources", true, setFacts(&linkv1.Facts{Account: "a", CustomResources: crd}))
+	step("a failed list of CRDs", false, setFacts(&linkv1.Facts{Account: "a", Namespaces: []string{"x"},
+		Problem: "cannot cache customResourceDefinition: the request timed out"}))
 	step("facts of an account that is not there", false, setFacts(&linkv1.Facts{Account: "zz", CustomResources: crd}))
 	step("another declaration", true, func() {
 		if _, err := r.Declare(t.Context(), testAgent, all, nil,
