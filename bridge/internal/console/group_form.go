@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -107,6 +108,39 @@ func splitPatterns(text string) (patterns []string) {
 	return patterns
 }
 
+// checkPatternsWithSpaces rejects a new pattern that contains a space and matches no account, because it is probably a
+// list without commas. Saving it would silently select or exclude nothing.
+func (c *Console) checkPatternsWithSpaces(req *pageRequest, d *groupspec.Definition) error {
+	patterns := slices.DeleteFunc(slices.Concat(d.AccountPatterns, d.ExcludePatterns),
+		func(pattern string) bool { return len(strings.Fields(pattern)) < 2 })
+	if len(patterns) == 0 {
+		return nil
+	}
+	accounts, err := c.api.ListAccounts(req.Context(), connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	if err != nil {
+		return err
+	}
+	groups, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
+	if err != nil {
+		return err
+	}
+	var saved []string
+	for _, g := range groups.Msg.GetGroups() {
+		if stored, err := groupspec.DefinitionOf(g); g.GetName() == d.Name && err == nil {
+			saved = slices.Concat(stored.AccountPatterns, stored.ExcludePatterns)
+		}
+	}
+	for _, pattern := range patterns {
+		if !slices.Contains(saved, pattern) && !slices.ContainsFunc(accounts.Msg.GetAccounts(),
+			func(a *adminv1.Account) bool { return glob.Match(pattern, a.GetName()) }) {
+			return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the pattern %q matches no account; "+
+				`separate patterns with commas, or run "fairlead group set" if the name of a future account has spaces`,
+				pattern))
+		}
+	}
+	return nil
+}
+
 func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage) error {
 	title := "Create group"
 	if p.GroupExists {
@@ -135,6 +169,10 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	if _, err := strconv.ParseUint(cmp.Or(d.MaximumFailures.String(), "0"), 10, 32); err != nil {
 		p.ErrorMessage = "Maximum failures must be a whole number, 0 or greater."
 		return c.renderGroupForm(req, http.StatusBadRequest, p)
+	}
+	if err := c.checkPatternsWithSpaces(req, &d); err != nil {
+		p.ErrorMessage = errorMessage(err)
+		return c.renderGroupForm(req, httpStatus(err), p)
 	}
 	request, err := d.ToSetGroupRequest()
 	if err == nil {

@@ -77,6 +77,14 @@ func TestGroupForm_CreatesEditsAndDeletes(t *testing.T) {
 		strings.Contains(text, "value:1:") {
 		t.Errorf("invalid waves: %d %s", code, text)
 	}
+	for _, field := range []string{"accounts", "except"} {
+		spaced := url.Values{"name": {"eu-shops"}, "accounts": {"*"}}
+		spaced.Set(field, "shop-eu-1 shop-eu-2")
+		if code, text := operator.post("/console/set-group", spaced); code != http.StatusBadRequest ||
+			!strings.Contains(text, "with commas") {
+			t.Errorf("%s separated by spaces: %d %s", field, code, text)
+		}
+	}
 	code, text := operator.post("/console/set-group", form)
 	if code != http.StatusOK || !strings.Contains(text, "shop-eu-2") || strings.Contains(text, "bank") {
 		t.Errorf("the group: %d %s", code, text)
