@@ -189,6 +189,18 @@ func (b *Bridge) Recheck(now time.Time, account, typ string) (groups []*linkv1.G
 	return groups
 }
 
+// ComparedTypes returns the sorted types of an attached account whose rows are compared with the agent's records.
+func (b *Bridge) ComparedTypes(account string) (types []string) {
+	if acc := b.accounts[account]; acc != nil {
+		for _, key := range sortedGroupKeys(acc.comparisons) {
+			if key.relType == "" {
+				types = append(types, key.typ)
+			}
+		}
+	}
+	return types
+}
+
 // requestFreshComparison requests a comparison that reads the rows after this call. A comparison that is already in
 // progress does not count, because it may have read the rows earlier. The agent ignores requests while it awaits the
 // response to a digest, so compareDigest repeats the request in that case.

@@ -339,6 +339,15 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s %s: %v", c.account, c.kind, err)
 		}
 	}
+	for _, kind := range []string{"Pod", "pods", "po"} {
+		if r, err := w.service.Resync(t.Context(), "a", kind); err != nil || len(r.GetGroups()) != len(groups) {
+			t.Errorf("kind %s: %v, %v", kind, r, err)
+		}
+	}
+	if _, err := w.service.Resync(t.Context(), "a", "nothing"); !strings.Contains(fmt.Sprint(err), `"nothing"`) ||
+		!strings.Contains(fmt.Sprint(err), "pod, ") {
+		t.Errorf("the error does not name the kind and the cached kinds: %v", err)
+	}
 	// The resync of a kind that is not live times out, and must not block the next resync.
 	m.step(func(time.Time) { m.machine.NotLive("a", "pod") })
 	ctx, expire := must.WithManualDeadline(t.Context())

@@ -22,7 +22,7 @@ const relistTimeout = 90 * time.Second
 // Errors returned by Resync.
 var (
 	ErrNotAttached      = errors.New("no session on this bridge is caching the account")
-	ErrKindNotCached    = errors.New("no resources of that kind are cached")
+	ErrKindNotCached    = errors.New("unknown or uncached kind")
 	ErrDetached         = errors.New("the resync was interrupted because the account was detached; a full resync starts when the account is attached again")
 	errResyncInProgress = errors.New("a resync of the account is already in progress")
 	errResyncTimeout    = errors.New("the resync timed out")
@@ -104,6 +104,7 @@ func (sess *session) beginResync(account, kind string) (r *resyncRequest, err er
 			err = ErrNotAttached
 			return
 		}
+		kind := resolveKind(kind, sess.stateMachine.ComparedTypes(account))
 		sess.lastRelistID++
 		r = &resyncRequest{kind: kind, relistID: sess.lastRelistID, done: make(chan struct{}),
 			pendingRowGroups: map[cats.Group]*adminv1.ResyncedGroup{}}
@@ -141,7 +142,7 @@ func (sess *session) beginComparison(now time.Time, account string, r *resyncReq
 	}
 	switch {
 	case len(groups) == 0 && len(r.relisted.GetFailures()) == 0:
-		sess.finishResync(account, ErrKindNotCached)
+		sess.finishResync(account, kindNotCachedError(r.kind, sess.stateMachine.ComparedTypes(account)))
 	case len(r.pendingRowGroups) == 0:
 		sess.finishResync(account, nil)
 	}

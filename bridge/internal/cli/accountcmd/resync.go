@@ -2,6 +2,7 @@ package accountcmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 
@@ -12,8 +13,22 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+// kindFlag is a string flag that rejects a second value instead of replacing the first.
+type kindFlag string
+
+func (k *kindFlag) String() string { return string(*k) }
+func (k *kindFlag) Type() string   { return "string" }
+
+func (k *kindFlag) Set(value string) error {
+	if *k != "" {
+		return errors.New("specify the flag only once, or omit it to resync all kinds")
+	}
+	*k = kindFlag(value)
+	return nil
+}
+
 func resyncCommand(o *cmdutil.Options) *cobra.Command {
-	var kind string
+	var kind kindFlag
 	resync := &cobra.Command{
 		Use:   "resync ACCOUNT",
 		Short: "Compare an account's cache with the cluster and repair differences",
@@ -27,7 +42,7 @@ Agents and bridges also check the cache automatically every few minutes.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ResyncAccount,
-				&adminv1.ResyncAccountRequest{Name: args[0], Kind: kind})
+				&adminv1.ResyncAccountRequest{Name: args[0], Kind: string(kind)})
 			if err != nil {
 				return err
 			}
@@ -37,7 +52,7 @@ Agents and bridges also check the cache automatically every few minutes.`,
 			return checkResync(c.ErrOrStderr(), args[0], response)
 		},
 	}
-	resync.Flags().StringVar(&kind, "kind", "",
+	resync.Flags().Var(&kind, "kind",
 		"resync only this kind (such as pod, replicaSet, or CronTab.stable.example.com) and its relationships")
 	return resync
 }
@@ -50,8 +65,8 @@ func checkResync(warnings io.Writer, account string, response *adminv1.ResyncAcc
 			"because the agent or its bridge is too old. Upgrade them, or restart the agent to list all resources.")
 	}
 	if failures := response.GetListFailures(); len(failures) > 0 {
-		return fmt.Errorf("account %q: %s failed, so the cache of those resources may be out of date", account,
-			output.Pluralize(len(failures), "list"))
+		return fmt.Errorf("account %q: %s failed, so those resources may be out of date or missing in the cache",
+			account, output.Pluralize(len(failures), "list"))
 	}
 	for _, g := range response.GetGroups() {
 		if g.GetGaveUp() {

@@ -42,3 +42,10 @@ func TestPrintResync_ShowsResultPerKind(t *testing.T) {
 		}
 	}
 }
+
+func TestResync_RejectsRepeatedKind(t *testing.T) {
+	err := resyncCommand(nil).ParseFlags([]string{"--kind", "pod", "--kind", "service"})
+	if err == nil || !strings.Contains(err.Error(), "only once") {
+		t.Errorf("got the error %v", err)
+	}
+}
