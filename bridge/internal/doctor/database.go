@@ -68,7 +68,7 @@ func databaseChecks() []check {
 			}},
 		{"database-packet", "max_allowed_packet is large enough", func(env *checkInput) string {
 			if env.Config == nil {
-				return "the bridge configuration is not available"
+				return "requires a running bridge or --config"
 			}
 			return databaseSkipReason(env)
 		}, func(_ context.Context, env *checkInput) []Finding {
@@ -84,7 +84,7 @@ func databaseChecks() []check {
 		}},
 		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(env *checkInput) string {
 			if env.Config == nil {
-				return "the bridge configuration is not available"
+				return "requires a running bridge or --config"
 			}
 			return databaseSkipReason(env)
 		}, func(_ context.Context, env *checkInput) []Finding {
@@ -142,6 +142,18 @@ func checkArmoryTables(_ context.Context, env *checkInput) []Finding {
 	return errorFinding(text+", so two plugins are caching the same accounts", fix)
 }
 
+// describeCredentialSettings names the settings from which the database user and password are taken.
+func describeCredentialSettings(env *checkInput) string {
+	user, password := "database.dsn", "database.dsn"
+	if env.Config != nil && env.Config.Database.User != "" {
+		user = "database.user"
+	}
+	if env.Config != nil && env.Config.Database.PasswordFile != "" {
+		password = "database.passwordFile"
+	}
+	return "the user in " + user + " and the password in " + password
+}
+
 func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	var untrusted *tls.CertificateVerificationError
 	switch err := env.dbErr; {
@@ -152,7 +164,8 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
 	case store.IsAccessDenied(err):
 		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
-			"compare the user in database.dsn and the password in database.passwordFile with Clouddriver's, and check that the user is allowed to connect from this host")
+			"compare "+describeCredentialSettings(env)+
+				" with Clouddriver's, and check that the user is allowed to connect from this host")
 	case store.IsTLSUnsupported(err):
 		return errorFinding(
 			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -60,6 +63,19 @@ func TestArmoryTables_OnlyWarnsDuringMigration(t *testing.T) {
 		tables, loaded := findings["old-plugin-tables"], findings["plugin-loaded"]
 		if [2]Level{tables.Level, loaded.Level} != want || !strings.Contains(tables.Fix, "migrate-from-armory.md") {
 			t.Errorf("plugin connected: %v\n%+v\n%+v", connected, tables, loaded)
+		}
+	}
+}
+
+func TestDatabaseReachable_NamesCredentialSettingsInUse(t *testing.T) {
+	for want, database := range map[string]config.Database{
+		"user in database.dsn and the password in database.dsn":           {},
+		"user in database.user and the password in database.passwordFile": {User: "u", PasswordFile: "/p"},
+	} {
+		findings := checkDatabaseReachable(t.Context(), &checkInput{
+			Target: &Target{Config: &config.Config{Database: database}}, dbErr: &mysql.MySQLError{Number: 1045}})
+		if len(findings) != 1 || !strings.Contains(findings[0].Fix, want) {
+			t.Errorf("want %q in %+v", want, findings)
 		}
 	}
 }

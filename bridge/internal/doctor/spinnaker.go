@@ -134,13 +134,13 @@ func spinnakerChecks() []check {
 		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", profileSkipReason, checkRetries},
 		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkInput) string {
 			if env.Config == nil {
-				return "the bridge configuration is not available"
+				return "requires --config and --profile"
 			}
 			return cmp.Or(profileSkipReason(env), fiatSkipReason(env))
 		}, checkFiatNotification},
 		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(env *checkInput) string {
 			if env.Config == nil {
-				return "the bridge configuration is not available"
+				return "requires --config and --profile"
 			}
 			return profileSkipReason(env)
 		}, func(_ context.Context, env *checkInput) []Finding {

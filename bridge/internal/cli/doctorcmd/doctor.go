@@ -92,7 +92,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 		}
 	}
 	if err := o.Print(c.OutOrStdout(), response,
-		func(w io.Writer) { printFindings(w, response.GetFindings(), findings) }); err != nil {
+		func(w io.Writer) { printFindings(w, response.GetFindings(), findings, flags.showAll) }); err != nil {
 		return err
 	}
 	if errorCount == 0 {
@@ -101,7 +101,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
 }
 
-func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding) {
+func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding, showAll bool) {
 	count := map[doctor.Level]int{}
 	for _, f := range all {
 		count[f.Level]++
@@ -115,23 +115,31 @@ func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding
 	if len(visible) > 0 {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "%s, %s, %d ok, %d skipped (use --all to show every check).\n",
+	hint := " (use --all to show every check)"
+	if showAll {
+		hint = ""
+	}
+	fmt.Fprintf(w, "%s, %s, %d ok, %d skipped%s.\n",
 		output.Pluralize(count[doctor.Fault], "error"), output.Pluralize(count[doctor.Warning], "warning"), count[doctor.OK],
-		count[doctor.Skipped])
+		count[doctor.Skipped], hint)
 }
 
 // mergeFindings removes duplicates from the combined findings of the CLI and the bridge. It also drops a "skipped"
-// finding if either the CLI or the bridge ran that check.
+// finding if either the CLI or the bridge ran that check. If both skipped a check, it keeps the CLI's reason, which
+// comes first, unless that reason is that the check needs a bridge.
 func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
-	ran := map[string]bool{}
+	ran, skipReasons := map[string]bool{}, map[string]string{}
 	for _, f := range findings {
 		if f.Level != doctor.Skipped {
 			ran[f.Check] = true
+		} else if reason := skipReasons[f.Check]; reason == "" ||
+			strings.HasPrefix(reason, "requires a running bridge") {
+			skipReasons[f.Check] = f.Text
 		}
 	}
 	seen := map[doctor.Finding]bool{}
 	for _, f := range findings {
-		if f.Level == doctor.Skipped && ran[f.Check] || seen[f] {
+		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check]) || seen[f] {
 			continue
 		}
 		seen[f] = true
