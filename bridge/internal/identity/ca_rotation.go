@@ -39,6 +39,7 @@ const StepRollback RotationStep = "rollback"
 const (
 	pemStateHeader, pemSinceHeader = "Fairlead-State", "Fairlead-Since"
 	caStateNext, caStatePrevious   = "next", "former"
+	pemNeverActiveHeader           = "Fairlead-Never-Active"
 )
 
 // CAPropagationDelay is the time within which all bridges load a change to the CA.
@@ -52,6 +53,8 @@ type inactiveCA struct {
 	state string
 	// stateChangedAt is when the CA entered its state.
 	stateChangedAt time.Time
+	// neverActive is set for a next CA that is known to have issued no certificate. Older bridges discard this mark.
+	neverActive bool
 }
 
 // NextPin returns the pin of the next CA, or "" if there is none.
@@ -111,7 +114,7 @@ func parseAuthority(text []byte) (*Authority, error) {
 		if state == "" {
 			continue
 		}
-		r := inactiveCA{state: state}
+		r := inactiveCA{state: state, neverActive: block.Headers[pemNeverActiveHeader] != ""}
 		seconds, err := strconv.ParseInt(block.Headers[pemSinceHeader], 10, 64)
 		if err == nil {
 			r.stateChangedAt = time.Unix(seconds, 0)
@@ -166,6 +169,9 @@ func (a *Authority) encode() ([]byte, error) {
 	for _, r := range a.inactiveCAs {
 		headers := map[string]string{pemStateHeader: r.state, pemSinceHeader: strconv.FormatInt(r.stateChangedAt.Unix(),
 			10)}
+		if r.neverActive {
+			headers[pemNeverActiveHeader] = "true"
+		}
 		if err := write(headers, r.certificate, r.key); err != nil {
 			return nil, err
 		}

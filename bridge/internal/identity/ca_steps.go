@@ -66,6 +66,11 @@ func (a *Authority) inactiveCAsExcept(state string) []inactiveCA {
 	return slices.DeleteFunc(slices.Clone(a.inactiveCAs), func(r inactiveCA) bool { return r.state == state })
 }
 
+// deactivate returns the active CA as an inactive CA in a state.
+func (a *Authority) deactivate(state string, now time.Time) inactiveCA {
+	return inactiveCA{certificate: a.certificate, key: a.key, state: state, stateChangedAt: now}
+}
+
 func (a *Authority) generateNext(now time.Time) (*Authority, error) {
 	if a.nextCA() != nil {
 		return a, nil
@@ -74,7 +79,9 @@ func (a *Authority) generateNext(now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	inactive := append(slices.Clone(a.inactiveCAs), inactiveCA{created.certificate, created.key, caStateNext, now})
+	inactive := append(slices.Clone(a.inactiveCAs),
+		inactiveCA{certificate: created.certificate, key: created.key, state: caStateNext, stateChangedAt: now,
+			neverActive: true})
 	return &Authority{a.certificate, a.key, inactive}, nil
 }
 
@@ -88,7 +95,7 @@ func (a *Authority) activateNext(now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf("%w: some bridges may not have loaded the next CA; "+
 			"make sure that every agent has the new pin, and try again in 30 seconds", ErrCARotationBlocked)
 	}
-	inactive := append([]inactiveCA{{a.certificate, a.key, caStatePrevious, now}}, a.inactiveCAsExcept(caStateNext)...)
+	inactive := append([]inactiveCA{a.deactivate(caStatePrevious, now)}, a.inactiveCAsExcept(caStateNext)...)
 	return &Authority{next.certificate, next.key, inactive}, nil
 }
 
@@ -102,10 +109,14 @@ func (a *Authority) rollBack(now time.Time) (*Authority, error) {
 			`between "fairlead ca activate" and "fairlead ca retire"`, ErrCARotationBlocked)
 	case previous == nil:
 		return nil, fmt.Errorf("%w: the key of the previous CA is no longer stored, because an older bridge ran a step "+
-			"of this rotation; give every agent the pin %s instead", ErrCARotationBlocked, a.Pin())
+			"of this rotation, or because that CA was already rolled back; give every agent the pin %s instead",
+			ErrCARotationBlocked, a.Pin())
 	}
 	var inactive []inactiveCA
 	for _, r := range a.inactiveCAs {
+		if r.neverActive {
+			continue // The active CA takes its place, and no certificate depends on it.
+		}
 		if r.state == caStateNext {
 			// There can be only one next CA. Keep trusting the displaced CA, because it has issued certificates if it
 			// was rolled back earlier.
@@ -115,7 +126,7 @@ func (a *Authority) rollBack(now time.Time) (*Authority, error) {
 			inactive = append(inactive, r)
 		}
 	}
-	inactive = append(inactive, inactiveCA{a.certificate, a.key, caStateNext, now})
+	inactive = append(inactive, a.deactivate(caStateNext, now))
 	return &Authority{previous.certificate, previous.key, inactive}, nil
 }
 

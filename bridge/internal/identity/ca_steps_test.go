@@ -80,3 +80,17 @@ func TestRotateAuthority_FinishesARotationWithoutThePreviousKey(t *testing.T) {
 		t.Errorf("active %s, previous %s", a.Pin(), a.PreviousPins())
 	}
 }
+
+func TestRotateAuthority_RollbackDiscardsCAThatWasNeverActive(t *testing.T) {
+	f := newRotationFixture(t)
+	first := f.run()
+	second := f.run(StepPrepare, StepReplace)
+	a := f.run(StepPrepare, StepRollback)
+	if a.Pin() != first.Pin() || a.NextPin() != second.Pin() || len(a.PreviousPins()) > 0 {
+		t.Errorf("active %s, next %s, previous %s", a.Pin(), a.NextPin(), a.PreviousPins())
+	}
+	_, err := RotateAuthority(t.Context(), f.secrets, f.key, StepRollback, f.now, acceptAnyClients)
+	if !errors.Is(err, ErrCARotationBlocked) || !strings.Contains(err.Error(), "there is no previous CA") {
+		t.Errorf("second rollback: %v", err)
+	}
+}

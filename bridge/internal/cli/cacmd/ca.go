@@ -92,6 +92,10 @@ func requireCheckingBridge(o *cmdutil.Options, c *cobra.Command, request *adminv
 }
 
 func printGenerateResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
+	if len(m.GetFormerPins()) > 0 {
+		fmt.Fprintln(w, `Warning: The previous rotation is not finished. "fairlead ca retire" finishes it, and `+
+			`"fairlead ca rollback" undoes it and replaces the next CA.`)
+	}
 	fmt.Fprintf(w, "Configure both pins on every agent (clouddriver.tls.pin, or bridge.caPin in the Helm chart):\n  %s\n"+
 		"If Clouddriver connects to standalone bridges, add this certificate to the plugin's caFile:\n%s"+
 		"Then run: fairlead ca activate\n", caPinsForAgents(m), m.GetNextCertificate())
@@ -133,7 +137,7 @@ func printRollbackResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
 }
 
 func printRetireResult(w io.Writer, m *adminv1.ReplaceAuthorityResponse) {
-	fmt.Fprintf(w, "Previous CAs are no longer trusted. Agents now need only: %s\n", caPinsForAgents(m))
+	fmt.Fprintf(w, "No previous CA is trusted. Agents need only: %s\n", caPinsForAgents(m))
 }
 
 // caPinsForAgents returns the CA pins that agents must trust. The list includes the next CA, because activating that CA
