@@ -99,6 +99,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			KindSyncStatus:      b.sessionService.KindStatus,
 			QueryPeerKindStatus: b.peerClient.Kinds,
 			Epochs:              b.store.AccountEpochs,
+			CanRollBackCA:       b.trustManager.CanRollBackCA,
 			ActiveFreeze:        freezeAPI.ActiveFreeze,
 			Log:                 b.log,
 		},

@@ -430,7 +430,7 @@ func TestDoctor_ReportsDisconnectedPlugin(t *testing.T) {
 		out, code := runCLI(t, "doctor --bridge "+server.URL+" --token-file "+writeTempFile(t, "token", "fla_x"))
 		server.Close()
 		switch {
-		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.IsRemote):
+		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") == c.seen.Connected):
 			t.Errorf("%s: %d\n%s", name, code, out)
 		case c.want != "" && (code != cmdutil.ExitCheckFailed || !strings.Contains(out, "error  plugin-loaded") ||
 			!strings.Contains(out, c.want) ||

@@ -17,6 +17,13 @@ import (
 // Clouddriver to start or restart.
 const pluginConnectTimeout = 3 * time.Minute
 
+// pluginCallGap is the longest time between two calls of a plugin that still counts as connected.
+const pluginCallGap = 10 * time.Second
+
+// CALockoutAdvice is the first thing to check for a disconnected agent during a CA rotation.
+const CALockoutAdvice = `a CA rotation is in progress, and an agent without the new pin cannot connect; ` +
+	`give the agent the active pin from "fairlead ca show", or run "fairlead ca rollback"`
+
 func fleetChecks() []check {
 	pluginSkipReason := func(env *checkInput) string {
 		if env.Plugin == nil {
@@ -65,6 +72,9 @@ func fleetChecks() []check {
 			case env.Now.Sub(p.LastCallAt) > pluginConnectTimeout:
 				return errorFinding(fmt.Sprintf("the Clouddriver plugin has been disconnected for %s",
 					env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
+			case env.Now.Sub(p.LastCallAt) > pluginCallGap:
+				return warningFinding(fmt.Sprintf("the Clouddriver plugin has been disconnected for %s; "+
+					"Clouddriver may be restarting", env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
 			}
 			return nil
 		}},
@@ -110,8 +120,12 @@ func checkUnservedAccounts(env *checkInput) []Finding {
 		return nil
 	}
 	names := slices.Sorted(slices.Values(env.AccountsWithoutAgent))
-	return warningFinding("no agent is connected for "+summarizeNames(names)+", so deployments fail and Spinnaker shows the last known state",
-		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))
+	fix := fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0]))
+	if env.CanRollBackCA {
+		fix = CALockoutAdvice + ". Otherwise, " + fix
+	}
+	return warningFinding("no agent is connected for "+summarizeNames(names)+
+		", so deployments fail and Spinnaker shows the last known state", fix)
 }
 
 // checkUnlistedResources reports the healthy accounts that cannot list some kinds. The finding is only a warning,

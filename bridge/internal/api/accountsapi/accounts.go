@@ -60,6 +60,8 @@ type AccountsHandler struct {
 	QueryPeerKindStatus func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
+	// CanRollBackCA reports whether a new CA has been activated and the previous CA is not retired yet. It may be nil.
+	CanRollBackCA func() bool
 	// ActiveFreeze returns the freeze that blocks changes to an account, or nil if there is none.
 	ActiveFreeze func(account string) *adminv1.Freeze
 	Log          *slog.Logger
@@ -104,7 +106,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	if r.Msg.GetFindings() {
 		rejections := l.rejectionSet()
 		for _, a := range list {
-			a.Findings = accountFindings(a, l.AgentsAddress, rejections[[2]string{a.GetName(), a.GetProblem()}])
+			a.Findings = l.findings(a, rejections[[2]string{a.GetName(), a.GetProblem()}])
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil

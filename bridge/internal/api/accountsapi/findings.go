@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -28,7 +29,7 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 		return nil, accountNotFoundError(name)
 	}
 	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[index]}
-	response.Findings = accountFindings(response.GetAccount(), l.AgentsAddress,
+	response.Findings = l.findings(response.GetAccount(),
 		l.rejectionSet()[[2]string{name, response.GetAccount().GetProblem()}])
 	if f := response.GetAccount().GetFreeze(); f != nil {
 		// Add the freeze as a finding. ListAccounts omits it, because a freeze is intentional and needs no attention.
@@ -64,6 +65,18 @@ func (l *AccountsHandler) rejectionSet() map[[2]string]bool {
 		texts[[2]string{r.Name, r.String()}] = true
 	}
 	return texts
+}
+
+// findings returns the result of accountFindings. During a CA rotation, it names the rotation as the likely reason for
+// a disconnected agent.
+func (l *AccountsHandler) findings(a *adminv1.Account, isRejected bool) []*adminv1.Finding {
+	list := accountFindings(a, l.AgentsAddress, isRejected)
+	for _, f := range list {
+		if f.GetCheck() == "agent-away" && l.CanRollBackCA != nil && l.CanRollBackCA() {
+			f.Fix = doctor.CALockoutAdvice + ". Otherwise, " + f.GetFix()
+		}
+	}
+	return list
 }
 
 // accountFindings returns the problems of an account, each with a suggested fix. address is the address that agents

@@ -55,3 +55,13 @@ func TestAccountFindings_ReportUnreachableClusterOnce(t *testing.T) {
 		t.Errorf("got the findings %v, want only the problem", findings)
 	}
 }
+
+func TestFindings_NameCARotationForDisconnectedAgent(t *testing.T) {
+	for _, rotating := range []bool{false, true} {
+		handler := &AccountsHandler{CanRollBackCA: func() bool { return rotating }}
+		findings := handler.findings(&adminv1.Account{Name: "a", State: "stale"}, false)
+		if len(findings) != 1 || strings.Contains(findings[0].GetFix(), "fairlead ca rollback") != rotating {
+			t.Errorf("rotating: %v: got %v", rotating, findings)
+		}
+	}
+}

@@ -27,6 +27,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		Groups:          s.checkGroups(ctx),
 	}
 	target.ConfigReloadFailed = s.Monitor.IsConfigInvalid()
+	target.CanRollBackCA = s.Trust.CanRollBackCA()
 	target.AccountsHeader = s.measureAccountsHeader()
 	activity := s.PluginCallers.Activity()
 	target.Plugin = &doctor.PluginStatus{

@@ -88,3 +88,9 @@ func (t *Manager) PeerClientTLS(name string) *tls.Config {
 
 // HasAuthority reports whether the CA has been loaded.
 func (t *Manager) HasAuthority() bool { return t.authority.Load() != nil }
+
+// CanRollBackCA reports whether a new CA has been activated, and the previous CA can still be activated again.
+func (t *Manager) CanRollBackCA() bool {
+	authority := t.authority.Load()
+	return authority != nil && authority.RollbackPin() != ""
+}

@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPluginLoaded_ShowsRecentDisconnect(t *testing.T) {
+	now := time.Now()
+	for idle, want := range map[time.Duration]Level{time.Second: OK, time.Minute: Warning, time.Hour: Fault} {
+		findings := Run(t.Context(), &Target{Now: now, Plugin: &PluginStatus{LastCallAt: now.Add(-idle)}})
+		f := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "plugin-loaded" })]
+		if f.Level != want || want != OK && !strings.Contains(f.Text, "disconnected for "+idle.String()) {
+			t.Errorf("idle for %s: got %+v, want the level %s", idle, f, want)
+		}
+	}
+}
+
+func TestUnservedAccounts_NamesCARotation(t *testing.T) {
+	for _, rotating := range []bool{false, true} {
+		findings := checkUnservedAccounts(&checkInput{Target: &Target{AccountsWithoutAgent: []string{"a"},
+			CanRollBackCA: rotating}})
+		if len(findings) != 1 || strings.Contains(findings[0].Fix, "fairlead ca rollback") != rotating {
+			t.Errorf("rotating: %v: got %+v", rotating, findings)
+		}
+	}
+}
