@@ -5,6 +5,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
 func (f *fixture) runCheckRounds(count int) {
@@ -83,4 +87,29 @@ func TestWatchCheck_FindsNamespaceThatBecameForbidden(t *testing.T) {
 		return f.sink.isLive("configMap", "service") && f.sink.object("configMap", denied+"/old") == nil &&
 			f.sink.object("configMap", working+"/old") != nil
 	})
+}
+
+func TestWatchCheck_FindsDeletedRoleBinding(t *testing.T) {
+	const user = "two-bindings"
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+		impersonate(user)(a, k)
+		a.Kinds, a.Namespaces, a.OnlyNamespaced = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}, true
+	})
+	f.cluster.timing.watchCheckInterval = 100 * time.Millisecond
+	f.cluster.timing.watchCheckGracePeriod = time.Minute
+	other := &fixture{t: t, admin: f.admin, namespace: f.namespace + "-b"}
+	role := f.namespace + "-reader"
+	f.create("", clusterRoleManifest(role, `"list","watch"`, "", `"configmaps"`))
+	for _, n := range []*fixture{f, other} {
+		n.createNamespace()
+		f.create(n.namespace, bindingManifest("RoleBinding", role, user))
+		f.awaitPermission(user, n.namespace)
+	}
+	f.run()
+	f.eventually("the kind is live", func() bool { return f.sink.isLive("configMap") })
+	f.remove(other.namespace, "RoleBinding", role)
+	f.awaitFailures("/" + other.namespace)
+	if strings.Contains(f.logs.String(), "rejected the account's credentials") {
+		t.Error("the credentials were reported as rejected")
+	}
 }
