@@ -143,7 +143,9 @@ func (c *fleetFixture) writeConfig(overrides map[string]string) {
 	}
 	slices.Sort(entries)
 	// Requests to a hanging API server outlast the test, so a healthy account that waited for one would hang too.
-	c.writeFile("armory-agent.yml", "timeoutSeconds: 3600\nkubernetes: {accounts: ["+strings.Join(entries, ", ")+"]}")
+	// Watch checks are disabled, because listCount would count their periodic lists as restarted watches.
+	c.writeFile("armory-agent.yml",
+		"timeoutSeconds: 3600\nkubernetes: {watchCheckSeconds: 0, accounts: ["+strings.Join(entries, ", ")+"]}")
 }
 
 // startWatches watches the named accounts' clusters until the test ends.
