@@ -21,7 +21,7 @@ import (
 )
 
 // changedKinds is an agent whose account may use one namespace and some custom kinds, but may not read CRDs or
-// namespaces. Nothing tells the agent when a kind changes.
+// namespaces. The agent is not notified when a kind changes.
 type changedKinds struct {
 	t   *testing.T
 	env *testenv.Env

@@ -48,9 +48,11 @@ func (c failureCause) describe() (cause, fix string) {
 		return "the API that serves the resources is unavailable",
 			`run "kubectl get apiservices", and repair or delete the unavailable API service`
 	case causeThrottled:
-		return "the API server has too many requests", "check the API server's load and its API Priority and Fairness settings"
+		return "the API server has too many requests",
+			"check the API server's load and its API Priority and Fairness settings"
 	case causeTimeout:
-		return "the request timed out", "check the API server's load, and any webhook, API service or proxy that the request passes"
+		return "the request timed out",
+			"check the API server's load, and any webhook, API service or proxy that the request passes"
 	case causeTooLarge:
 		return "a resource is too large or too deeply nested", "shrink or delete the resource, or add the kind to omitKinds"
 	case causeForbidden:

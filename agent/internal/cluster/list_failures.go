@@ -91,7 +91,7 @@ func (s *listFailureSet) record(w *kindWatch, namespace string, cause failureCau
 		s.byWatch[w] = map[string]listFailure{}
 	}
 	f, known := s.byWatch[w][namespace]
-	// A denial whose rows were deleted may be hours old, so its age says nothing about the new failure.
+	// A denial whose rows were deleted may be hours old, so its age does not apply to the new failure.
 	if !known || f.cause == causeOmitted && cause != causeOmitted {
 		f = listFailure{kind: w.kind, namespace: namespace, since: time.Now()}
 	}
@@ -226,7 +226,7 @@ func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem strin
 func (w *kindWatch) reportFailure(namespace string, cause failureCause, err error) (isNew bool) {
 	delay := w.cluster.timing.failureReportDelay
 	if cause == causeOmitted || cause == causeTooLarge || cause == causeTimeout {
-		delay = 0 // These causes have already lasted for a while, or do not end by themselves.
+		delay = 0 // These causes have already persisted, or need a manual fix.
 	}
 	info := w.cluster.infoCollector
 	info.update(func() { isNew = info.listFailures.record(w, namespace, cause, err, delay) })

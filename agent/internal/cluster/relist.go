@@ -93,7 +93,7 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 		listed := s.progress.wait(pollCtx, isListed) == nil
 		cancel()
 		failures, failsEverywhere := c.currentFailures(s)
-		// A failure in one namespace says nothing about the others, whose lists may not even have started.
+		// A failure in one namespace does not apply to the others, whose lists may not even have started.
 		onlyFailuresRemain := failsEverywhere || len(failures) > 0 && (listed || s.progress.checkCondition(isSettled))
 		if onlyFailuresRemain {
 			onFailure()

@@ -160,7 +160,7 @@ func TestOperations_ReportDeletedKindAsUnknown(t *testing.T) {
 	}
 }
 
-// Only discovery can tell that a kind does not exist.
+// Only discovery can determine that a kind does not exist.
 func TestOperations_DoNotReportUnknownKindWhenDiscoveryFails(t *testing.T) {
 	var unavailable atomic.Bool
 	env := newUnwatchedEnv(t, embedded.Start(t), func(r *http.Request) *http.Response {

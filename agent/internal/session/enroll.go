@@ -213,7 +213,7 @@ func (s *Session) handleAuthError(err error) bool {
 	if s.cfg.ProxyTokenSource != nil {
 		s.cfg.ProxyTokenSource.Invalidate()
 	}
-	// HTTP 401 or 403 from a proxy says nothing about the certificate, which the agent may be unable to replace.
+	// HTTP 401 or 403 from a proxy does not invalidate the certificate, which the agent may be unable to replace.
 	proxyStatus, _ := httpStatus(status.Convert(err))
 	return proxyStatus == 0
 }

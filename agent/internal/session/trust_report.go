@@ -16,8 +16,8 @@ import (
 // such as a bundle of public CAs, reports none.
 const maxReportedPins = 64
 
-// trustReporter tells the bridge which CAs the agent trusts, so that a CA rotation can check that it locks out no
-// agent. Each connection has its own trustReporter.
+// trustReporter reports the agent's trusted CAs to the bridge, so that a CA rotation does not lock out the agent.
+// Each connection has its own trustReporter.
 type trustReporter struct {
 	trust     TLSTrust
 	plaintext bool

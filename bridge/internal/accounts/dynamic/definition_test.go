@@ -211,7 +211,7 @@ func FuzzNarrowedKubeconfigsHoldInlineDataAlone(f *testing.F) {
 	})
 }
 
-// With streaming caching, Clouddriver connects to the account's server, whatever the kubeconfig says.
+// With streaming caching, Clouddriver connects to the account's server, regardless of the kubeconfig.
 func TestParseStored_AcceptsStreamingAccountsOnlyForTheSameServer(t *testing.T) {
 	for _, c := range []struct{ server, kubeconfig, wantError string }{
 		{"", twoContextKubeconfig, ""},

@@ -76,7 +76,7 @@ final class HoldLimiter {
     }
   }
 
-  /** The resource of a wait that fails first, and the latest time at which Orca should be told. */
+  /** The resource of a wait that fails first, and the deadline for responding to Orca. */
   private static final class Failure {
     final String resource;
     final long deadline;
