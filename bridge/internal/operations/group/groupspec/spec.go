@@ -49,6 +49,14 @@ type Spec struct {
 	// LastWaveSettle is the longer readiness timeout of the last wave. Users cannot set it. It is zero if the user sets
 	// the "settle" key, so that Settle applies to all waves.
 	LastWaveSettle time.Duration
+	// AutoRollback restores every changed member when a rollout stops.
+	AutoRollback bool
+
+	// Substitute enables placeholders in manifests. Values has the defaults for all members, and Overrides has the
+	// values of particular members.
+	Substitute bool
+	Values     Values
+	Overrides  []Override
 }
 
 // Fields returns a pointer to each field that a user can set, by key.
