@@ -77,6 +77,13 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	defer r.mu.Unlock()
 	id := frame.GetId()
 	switch start := frame.GetStart(); {
+	case errors.Is(rl.closeErr, ErrNoSession):
+		// The frame was in transit when the session ended. Send an operation back, because the peer would otherwise
+		// have to assume that the agent started it.
+		if start != nil {
+			rl.pushLocked(RelayMessage{ReturnedOperationID: id})
+		}
+		return nil
 	case rl.closeErr != nil:
 		return rl.closeErr
 	case id == "" || r.operationTracker.HasOperation(id):
@@ -107,8 +114,8 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	return nil
 }
 
-// NextMessage returns the next message for the peer bridge, or nil if there is none. It returns an error once the relay
-// has closed.
+// NextMessage returns the next message for the peer bridge, or nil if there is none. It returns an error if the relay
+// has closed and has no message left.
 func (rl *Relay) NextMessage() (*RelayMessage, error) {
 	r := rl.stream.router
 	r.mu.Lock()

@@ -3,6 +3,8 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"slices"
@@ -16,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/netproxy"
+	"github.com/fairlead/fairlead/internal/wake"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -26,6 +29,8 @@ const (
 	lookupTimeout  = 3 * time.Second
 	// relayOpenTimeout limits how long a peer may take to confirm that a relay is open.
 	relayOpenTimeout = 5 * time.Second
+	// relayCloseTimeout limits how long a peer may take to stop sending after the relay's session has ended.
+	relayCloseTimeout = 5 * time.Second
 	// relayIdleTimeout is how long a relay stays open without operations.
 	relayIdleTimeout = time.Minute
 	// maxRelays limits the number of relays that this bridge has open at the same time.
@@ -212,6 +217,7 @@ func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer cancel(nil)
+	closing := make(chan struct{}, 1)
 	reader.Go(func() {
 		for {
 			response, err := stream.Recv()
@@ -220,6 +226,8 @@ func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 				err = frames.HandleFrame(r.Frame)
 			case *peerv1.RelayResponse_Returned:
 				frames.HandleReturnedOperation(r.Returned)
+			case *peerv1.RelayResponse_Closing:
+				wake.Notify(closing)
 			}
 			if err != nil {
 				cancel(err)
@@ -227,7 +235,17 @@ func (c *Client) forwardFrames(ctx context.Context, rl *relay) error {
 			}
 		}
 	})
-	return c.sendFrames(ctx, rl, stream, frames)
+	if err := c.sendFrames(ctx, rl, stream, frames, closing); !errors.Is(err, io.EOF) {
+		return err
+	}
+	// Read the peer's remaining messages, which can be results or returned operations.
+	_ = stream.CloseSend() // CloseSend never fails.
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(relayCloseTimeout):
+		return errors.New("the peer bridge did not close the relay in time")
+	}
 }
 
 // openRelay requests a relay and waits for the peer to confirm it.
@@ -240,7 +258,7 @@ func (c *Client) openRelay(ctx context.Context, cancel context.CancelCauseFunc, 
 	}
 	// Set TakesReturned, so that the peer sends back an operation that it cannot forward to the agent. Bridges of
 	// release 0.1.0 do not set this flag, and the peer closes their relay instead.
-	open := &peerv1.OpenRelay{Session: rl.sessionID, TakesReturned: true}
+	open := &peerv1.OpenRelay{Session: rl.sessionID, TakesReturned: true, TakesClosing: true}
 	if err := stream.Send(&peerv1.RelayRequest{Request: &peerv1.RelayRequest_Open{Open: open}}); err != nil {
 		return nil, err
 	}
@@ -272,9 +290,10 @@ func (c *Client) unregister(rl *relay) {
 	c.opts.Router.CloseStream(rl.routerSessionID())
 }
 
-// sendFrames sends the router's frames until the relay closes or has been idle for relayIdleTimeout.
+// sendFrames sends the router's frames until the relay closes or has been idle for relayIdleTimeout. It returns
+// io.EOF if the peer accepts no more frames.
 func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStreamingClient[peerv1.RelayRequest,
-	peerv1.RelayResponse], frames *operations.Stream) error {
+	peerv1.RelayResponse], frames *operations.Stream, closing <-chan struct{}) error {
 	idle := time.NewTicker(relayIdleTimeout / 4)
 	defer idle.Stop()
 	lastUsed := time.Now()
@@ -289,6 +308,8 @@ func (c *Client) sendFrames(ctx context.Context, rl *relay, stream grpc.BidiStre
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
+		case <-closing:
+			return io.EOF
 		case <-frames.FrameReady:
 		case now := <-idle.C:
 			if c.opts.Router.IsBusy(rl.routerSessionID()) {

@@ -50,6 +50,24 @@ type testBridge struct {
 	stopServer func()
 	// distributed enables the distributed operation mode.
 	distributed atomic.Bool
+	// onStartFrame, if set, is called when a peer's Start frame arrives, before the server handles the frame.
+	onStartFrame atomic.Pointer[func()]
+}
+
+// observedStream calls testBridge.onStartFrame.
+type observedStream struct {
+	grpc.ServerStream
+
+	bridge *testBridge
+}
+
+func (s observedStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	request, _ := m.(*peerv1.RelayRequest)
+	if hook := s.bridge.onStartFrame.Load(); hook != nil && request.GetFrame().GetStart() != nil {
+		(*hook)()
+	}
+	return err
 }
 
 type allowAll struct{}
@@ -109,7 +127,10 @@ func (n *testBridge) listen(address string) {
 	}
 	n.address = listener.Addr().String()
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(n.authority.PeerServerConfig(n.name))),
-		grpc.WaitForHandlers(true))
+		grpc.WaitForHandlers(true), grpc.StreamInterceptor(
+			func(service any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+				return handle(service, observedStream{stream, n})
+			}))
 	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil },
 		nil)
 	peerv1.RegisterPeerServiceServer(server, relays)

@@ -39,6 +39,7 @@ func TestRelay_BetweenBridges(t *testing.T) {
 		{"resumes mutations as the agent's accounts attach one by one", testAccountsAttachOneByOne},
 		{"draining session gets no new operations", testDrainingSession},
 		{"in-flight operations complete while an agent drains under load", testInFlightOperationSurvivesDrain},
+		{"a change that is in transit when the session ends runs on the next agent", testSessionEndsDuringStart},
 		{"stale directory entry reports a disconnected agent", testStaleDirectoryEntry},
 		{"rejects frames for the relaying bridge's own operations", testRejectsForeignID},
 		{"uses agents of all bridges only in distributed mode", testDistributedMode},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -75,15 +76,11 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 	defer cancel(nil)
 	s.readerWG.Go(func() { cancel(receiveFrames(stream, relay)) })
 	for {
-		next, err := relay.NextMessage()
-		switch {
+		switch err := sendMessages(stream, relay); {
+		case errors.Is(err, operations.ErrNoSession) && first.GetOpen().GetTakesClosing():
+			return toStatusError(closeRelay(stream, relay, ctx.Done()))
 		case err != nil:
 			return toStatusError(err)
-		case next != nil:
-			if err := stream.Send(toRelayResponse(next)); err != nil {
-				return err
-			}
-			continue
 		}
 		select {
 		case <-relay.MessageReady:
@@ -91,6 +88,33 @@ func (s *Server) Relay(stream grpc.BidiStreamingServer[peerv1.RelayRequest, peer
 			return toStatusError(context.Cause(ctx))
 		}
 	}
+}
+
+// sendMessages sends the relay's queued messages. It returns an error if the relay has closed.
+func sendMessages(stream peerv1.PeerService_RelayServer, relay *operations.Relay) error {
+	for {
+		next, err := relay.NextMessage()
+		if next == nil {
+			return err
+		}
+		if err := stream.Send(toRelayResponse(next)); err != nil {
+			return err
+		}
+	}
+}
+
+// closeRelay ends a relay whose session has ended. It waits until the peer has stopped sending, and then returns the
+// operations that were still in transit. The peer can therefore run them on another agent process.
+func closeRelay(stream peerv1.PeerService_RelayServer, relay *operations.Relay, peerStopped <-chan struct{}) error {
+	closing := &peerv1.RelayResponse{Response: &peerv1.RelayResponse_Closing{Closing: &peerv1.RelayClosing{}}}
+	if err := stream.Send(closing); err != nil {
+		return err
+	}
+	select {
+	case <-peerStopped:
+	case <-time.After(relayCloseTimeout):
+	}
+	return sendMessages(stream, relay)
 }
 
 func toRelayResponse(up *operations.RelayMessage) *peerv1.RelayResponse {

@@ -576,6 +576,8 @@ type OpenRelay struct {
 	Session string `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	// Always true. If it is false, a 0.1.0 bridge closes the relay instead of returning an operation.
 	TakesReturned bool `protobuf:"varint,2,opt,name=takes_returned,json=takesReturned,proto3" json:"takes_returned,omitempty"`
+	// The caller supports RelayResponse.closing. False for bridges of version 0.2.0 or earlier.
+	TakesClosing  bool `protobuf:"varint,3,opt,name=takes_closing,json=takesClosing,proto3" json:"takes_closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -624,6 +626,13 @@ func (x *OpenRelay) GetTakesReturned() bool {
 	return false
 }
 
+func (x *OpenRelay) GetTakesClosing() bool {
+	if x != nil {
+		return x.TakesClosing
+	}
+	return false
+}
+
 type RelayResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Response:
@@ -631,6 +640,7 @@ type RelayResponse struct {
 	//	*RelayResponse_Opened
 	//	*RelayResponse_Frame
 	//	*RelayResponse_Returned
+	//	*RelayResponse_Closing
 	Response      isRelayResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -700,6 +710,15 @@ func (x *RelayResponse) GetReturned() string {
 	return ""
 }
 
+func (x *RelayResponse) GetClosing() *RelayClosing {
+	if x != nil {
+		if x, ok := x.Response.(*RelayResponse_Closing); ok {
+			return x.Closing
+		}
+	}
+	return nil
+}
+
 type isRelayResponse_Response interface {
 	isRelayResponse_Response()
 }
@@ -719,11 +738,55 @@ type RelayResponse_Returned struct {
 	Returned string `protobuf:"bytes,3,opt,name=returned,proto3,oneof"`
 }
 
+type RelayResponse_Closing struct {
+	// The session has ended. The caller must stop sending and half-close the stream. The called bridge returns every
+	// Start that was still in transit, and then ends the stream.
+	Closing *RelayClosing `protobuf:"bytes,4,opt,name=closing,proto3,oneof"`
+}
+
 func (*RelayResponse_Opened) isRelayResponse_Response() {}
 
 func (*RelayResponse_Frame) isRelayResponse_Response() {}
 
 func (*RelayResponse_Returned) isRelayResponse_Response() {}
+
+func (*RelayResponse_Closing) isRelayResponse_Response() {}
+
+type RelayClosing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayClosing) Reset() {
+	*x = RelayClosing{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayClosing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayClosing) ProtoMessage() {}
+
+func (x *RelayClosing) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayClosing.ProtoReflect.Descriptor instead.
+func (*RelayClosing) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+}
 
 type RelayOpened struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -735,7 +798,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +810,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +823,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -800,16 +863,19 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\fRelayRequest\x121\n" +
 	"\x04open\x18\x01 \x01(\v2\x1b.fairlead.peer.v1.OpenRelayH\x00R\x04open\x127\n" +
 	"\x05frame\x18\x02 \x01(\v2\x1f.fairlead.link.v1.OperationDownH\x00R\x05frameB\t\n" +
-	"\arequest\"L\n" +
+	"\arequest\"q\n" +
 	"\tOpenRelay\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12%\n" +
-	"\x0etakes_returned\x18\x02 \x01(\bR\rtakesReturned\"\xa9\x01\n" +
+	"\x0etakes_returned\x18\x02 \x01(\bR\rtakesReturned\x12#\n" +
+	"\rtakes_closing\x18\x03 \x01(\bR\ftakesClosing\"\xe5\x01\n" +
 	"\rRelayResponse\x127\n" +
 	"\x06opened\x18\x01 \x01(\v2\x1d.fairlead.peer.v1.RelayOpenedH\x00R\x06opened\x125\n" +
 	"\x05frame\x18\x02 \x01(\v2\x1d.fairlead.link.v1.OperationUpH\x00R\x05frame\x12\x1c\n" +
-	"\breturned\x18\x03 \x01(\tH\x00R\breturnedB\n" +
+	"\breturned\x18\x03 \x01(\tH\x00R\breturned\x12:\n" +
+	"\aclosing\x18\x04 \x01(\v2\x1e.fairlead.peer.v1.RelayClosingH\x00R\aclosingB\n" +
 	"\n" +
-	"\bresponse\")\n" +
+	"\bresponse\"\x0e\n" +
+	"\fRelayClosing\")\n" +
 	"\vRelayOpened\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance2\xc2\x02\n" +
 	"\vPeerService\x12L\n" +
@@ -835,7 +901,7 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
 	(*DrainRequest)(nil),             // 0: fairlead.peer.v1.DrainRequest
 	(*DrainResponse)(nil),            // 1: fairlead.peer.v1.DrainResponse
@@ -850,40 +916,42 @@ var file_fairlead_peer_v1_peer_proto_goTypes = []any{
 	(*RelayRequest)(nil),             // 10: fairlead.peer.v1.RelayRequest
 	(*OpenRelay)(nil),                // 11: fairlead.peer.v1.OpenRelay
 	(*RelayResponse)(nil),            // 12: fairlead.peer.v1.RelayResponse
-	(*RelayOpened)(nil),              // 13: fairlead.peer.v1.RelayOpened
-	(*v1.ResyncAccountResponse)(nil), // 14: fairlead.admin.v1.ResyncAccountResponse
-	(*v11.OperationDown)(nil),        // 15: fairlead.link.v1.OperationDown
-	(*v11.OperationUp)(nil),          // 16: fairlead.link.v1.OperationUp
-	(*v11.InventoryUp)(nil),          // 17: fairlead.link.v1.InventoryUp
-	(*v11.InventoryDown)(nil),        // 18: fairlead.link.v1.InventoryDown
+	(*RelayClosing)(nil),             // 13: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),              // 14: fairlead.peer.v1.RelayOpened
+	(*v1.ResyncAccountResponse)(nil), // 15: fairlead.admin.v1.ResyncAccountResponse
+	(*v11.OperationDown)(nil),        // 16: fairlead.link.v1.OperationDown
+	(*v11.OperationUp)(nil),          // 17: fairlead.link.v1.OperationUp
+	(*v11.InventoryUp)(nil),          // 18: fairlead.link.v1.InventoryUp
+	(*v11.InventoryDown)(nil),        // 19: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	14, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	15, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
 	6,  // 1: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
 	9,  // 2: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
 	11, // 3: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	15, // 4: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	13, // 5: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	16, // 6: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	10, // 7: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	7,  // 8: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	4,  // 9: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	2,  // 10: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
-	17, // 11: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	16, // 12: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	0,  // 13: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	12, // 14: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	8,  // 15: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	5,  // 16: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	3,  // 17: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	18, // 18: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	15, // 19: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	1,  // 20: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	14, // [14:21] is the sub-list for method output_type
-	7,  // [7:14] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	16, // 4: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	14, // 5: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	17, // 6: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	13, // 7: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
+	10, // 8: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	7,  // 9: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	4,  // 10: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	2,  // 11: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	18, // 12: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	17, // 13: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	0,  // 14: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	12, // 15: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	8,  // 16: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	5,  // 17: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	3,  // 18: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	19, // 19: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	16, // 20: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	1,  // 21: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	15, // [15:22] is the sub-list for method output_type
+	8,  // [8:15] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -899,6 +967,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
+		(*RelayResponse_Closing)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -906,7 +975,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
