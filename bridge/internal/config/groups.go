@@ -1,9 +1,7 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -14,7 +12,7 @@ import (
 // Group is a Clouddriver account that deploys to several member accounts.
 type Group = groupspec.Spec
 
-// Wave is the size of one step of a rollout: a number of accounts, or a fraction of the group from 0 to 1.
+// Wave is one step of a rollout.
 type Wave = groupspec.Wave
 
 // Groups is the setting accounts.groups.
@@ -25,19 +23,30 @@ func (*Groups) describeType() string { return "a list of groups" }
 func (list *Groups) decode(r *decoder, n *yaml.Node, path string) {
 	*list = nil
 	for i, item := range r.listItems(n, path) {
-		g := groupspec.Default()
 		fieldPath := fmt.Sprintf("%s[%d]", path, i)
-		fields := fieldDecoders{}
-		for key, field := range g.Fields() {
-			fields[key] = func(fieldPath string, n *yaml.Node) {
-				r.decodeGroupField(n, fieldPath, field)
-				g.MarkSet(key)
-			}
-		}
-		r.decodeMapping(item, fieldPath, fields)
+		g := r.decodeGroup(item, fieldPath)
 		r.validateGroup(item, fieldPath, &g, *list)
 		*list = append(*list, g)
 	}
+}
+
+// decodeGroup decodes the settings of one group and applies the defaults.
+func (r *decoder) decodeGroup(n *yaml.Node, path string) Group {
+	g := groupspec.Default()
+	fields := fieldDecoders{}
+	for key, field := range g.Fields() {
+		fields[key] = func(fieldPath string, n *yaml.Node) {
+			r.decodeGroupField(n, fieldPath, field)
+			g.MarkSet(key)
+		}
+	}
+	r.decodeMapping(n, path, fields)
+	return g
+}
+
+// groupFieldDecoder returns a fieldDecoder that calls decodeGroupField.
+func (r *decoder) groupFieldDecoder(field any) fieldDecoder {
+	return func(path string, n *yaml.Node) { r.decodeGroupField(n, path, field) }
 }
 
 // decodeGroupField decodes a YAML value into field, which is one of the pointers that groupspec.Spec.Fields returns.
@@ -53,12 +62,16 @@ func (r *decoder) decodeGroupField(n *yaml.Node, path string, field any) {
 		r.decodeValue(n, path, "true or false", field)
 	case *int:
 		var number uint32
-		r.decodeValue(n, path, "an integer", &number)
+		r.decodeValue(n, path, "an integer, 0 or greater", &number)
 		*field = int(number)
 	case *time.Duration:
 		r.decodeDuration(n, path, field)
 	case *[]Wave:
 		*field = r.decodeWaves(n, path)
+	case *groupspec.Values:
+		*field = r.decodeGroupValues(n, path)
+	case *[]groupspec.Override:
+		*field = decodeList(r, n, path, r.decodeOverride)
 	default:
 		r.addProblem(n, "%s: unsupported setting type %T", path, field)
 	}
@@ -78,30 +91,4 @@ func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []G
 	if len(g.Except) > 0 {
 		r.validateAccountPatterns(n, path+".except", g.Except)
 	}
-}
-
-// decodeWaves decodes an increasing list of account counts and percentages.
-func (r *decoder) decodeWaves(n *yaml.Node, path string) []Wave {
-	var values []string
-	r.decodeValue(n, path, `a list such as [1, 10%]`, &values)
-	waves, problems := groupspec.ParseWaves(values)
-	for _, err := range problems {
-		r.addProblem(n, "%s: %v", path, err)
-	}
-	return waves
-}
-
-// ParseGroup parses one group from JSON, in the format of an accounts.groups entry.
-func ParseGroup(definition string) (g Group, err error) {
-	var list Groups
-	if err := parseListSetting(&list, "["+definition+"]"); err != nil {
-		// Remove the line number and list index from the error. They refer to the generated list above, and mean
-		// nothing to a user.
-		positions := strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "")
-		return g, errors.New(positions.Replace(err.Error()))
-	}
-	if len(list) != 1 {
-		return g, errors.New("expected exactly one group")
-	}
-	return list[0], nil
 }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -28,7 +27,7 @@ type groupFormPage struct {
 
 // handleGroupForm shows the form. If the query names a group, the form is filled in with its definition.
 func (c *Console) handleGroupForm(req *pageRequest) error {
-	p := groupFormPage{FormValues: groupFormValues(&groupspec.Definition{Waves: []string{"1", "10%"}})}
+	p := groupFormPage{FormValues: groupFormValues(&groupspec.Definition{Waves: groupspec.WavesOfSizes("1", "10%")})}
 	if name := req.URL.Query().Get("name"); name != "" {
 		r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
@@ -41,71 +40,6 @@ func (c *Console) handleGroupForm(req *pageRequest) error {
 		}
 	}
 	return c.renderGroupForm(req, http.StatusOK, p)
-}
-
-// groupFormValues returns the text of each input for a definition.
-func groupFormValues(d *groupspec.Definition) map[string]string {
-	form := map[string]string{}
-	for key, field := range d.Fields() {
-		var text string
-		switch field := field.(type) {
-		case *string:
-			text = *field
-		case *json.Number:
-			text = field.String()
-		case *[]string:
-			text = strings.Join(*field, ", ")
-		case *map[string]string:
-			text = strings.Join(labelPairs(*field), ", ")
-		case *bool:
-			if *field {
-				text = "1"
-			}
-		}
-		form[key] = text
-	}
-	return form
-}
-
-// parseGroupForm returns the submitted definition, and the form as the user filled it in.
-func parseGroupForm(req *pageRequest) (d groupspec.Definition, p groupFormPage) {
-	value := func(key string) string { return strings.TrimSpace(req.PostFormValue(key)) }
-	p = groupFormPage{FormValues: map[string]string{}, GroupExists: value("there") != ""}
-	for key, field := range d.Fields() {
-		text := value(key)
-		p.FormValues[key] = text
-		switch field := field.(type) {
-		case *string:
-			*field = text
-		case *json.Number:
-			*field = json.Number(text)
-		case *[]string:
-			if key == "accounts" || key == "except" {
-				*field = splitPatterns(text)
-			} else {
-				*field = splitList(text)
-			}
-		case *map[string]string:
-			*field = map[string]string{}
-			for _, pair := range splitList(text) {
-				name, pattern, _ := strings.Cut(pair, "=")
-				(*field)[name] = pattern
-			}
-		case *bool:
-			*field = text != ""
-		}
-	}
-	return d, p
-}
-
-// splitPatterns splits a list of account name patterns at commas and line breaks. A name can contain spaces.
-func splitPatterns(text string) (patterns []string) {
-	for pattern := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		if pattern = strings.TrimSpace(pattern); pattern != "" {
-			patterns = append(patterns, pattern)
-		}
-	}
-	return patterns
 }
 
 // checkPatternsWithSpaces rejects a new pattern that contains a space and matches no account, because it is probably a
@@ -153,6 +87,9 @@ func (c *Console) renderGroupForm(req *pageRequest, status int, p groupFormPage)
 // handleSetGroup creates or updates a group.
 func (c *Console) handleSetGroup(req *pageRequest) error {
 	d, p := parseGroupForm(req)
+	if p.ErrorMessage != "" {
+		return c.renderGroupForm(req, http.StatusBadRequest, p)
+	}
 	if !p.GroupExists {
 		// Reject a name that is already in use. SetGroup would replace the existing group, which would change the
 		// clusters that its pipelines deploy to.
@@ -168,6 +105,10 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	}
 	if _, err := strconv.ParseUint(cmp.Or(d.MaximumFailures.String(), "0"), 10, 32); err != nil {
 		p.ErrorMessage = "Maximum failures must be a whole number, 0 or greater."
+		return c.renderGroupForm(req, http.StatusBadRequest, p)
+	}
+	if _, err := strconv.ParseUint(cmp.Or(d.MaxConcurrent.String(), "0"), 10, 32); err != nil {
+		p.ErrorMessage = "Maximum concurrency must be a whole number, 0 or greater."
 		return c.renderGroupForm(req, http.StatusBadRequest, p)
 	}
 	if err := c.checkPatternsWithSpaces(req, &d); err != nil {

@@ -3,7 +3,6 @@ package groupcmd
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -76,68 +74,6 @@ roll back.`,
 			return nil
 		},
 	}
-}
-
-func groupSetCommand(o *cmdutil.Options) *cobra.Command {
-	var d groupspec.Definition
-	var maxFailures uint32
-	set := &cobra.Command{
-		Use:   "set GROUP --accounts PATTERN,...",
-		Short: "Create or replace a group",
-		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
-within seconds. Settings that you omit revert to their defaults (see docs/groups.md).
-
-To change a group that is defined in the bridge configuration, edit that configuration instead.`,
-		Example: `  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%
-  fairlead group set edge --accounts 'edge-*' --skip-disconnected --readiness-timeout 10m`,
-		Args: cmdutil.RangeArgs(1, 1),
-		RunE: func(c *cobra.Command, args []string) error {
-			d.Name = args[0]
-			var err error
-			if d.HealthTimeout, err = cmdutil.ConvertDaysToHours("readiness-timeout", d.HealthTimeout); err != nil {
-				return err
-			}
-			if d.ReconnectTimeout, err = cmdutil.ConvertDaysToHours("wait-for-disconnected",
-				d.ReconnectTimeout); err != nil {
-				return err
-			}
-			if maxFailures > 0 {
-				d.MaximumFailures = json.Number(fmt.Sprint(maxFailures))
-			}
-			request, err := d.ToSetGroupRequest()
-			if err != nil {
-				return err
-			}
-			client, err := o.Client()
-			if err != nil {
-				return err
-			}
-			if _, err := client.SetGroup(c.Context(), connect.NewRequest(request)); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
-			return nil
-		},
-	}
-	flags := set.Flags()
-	cmdutil.AccountPatternsVar(flags, &d.AccountPatterns, "accounts", nil,
-		"include accounts whose names match these patterns")
-	cmdutil.AccountPatternsVar(flags, &d.ExcludePatterns, "except", nil,
-		"exclude accounts whose names match these patterns")
-	flags.StringSliceVar(&d.Zones, "zones", nil, "include only accounts served by agents in zones that match these patterns")
-	flags.StringToStringVar(&d.Labels, "labels", nil, "include only accounts with these labels, such as env=prod,region=eu-*")
-	flags.StringSliceVar(&d.Waves, "waves", nil,
-		`total number or percentage of clusters updated by the end of each wave, separated by commas (default "1,10%", then the rest)`)
-	flags.Uint32Var(&maxFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
-	flags.BoolVar(&d.SkipDisconnected, "skip-disconnected", false, "skip clusters whose agent is disconnected")
-	flags.StringVar(&d.ReconnectTimeout, "wait-for-disconnected", "", "how long to wait for disconnected agents, such as 5m")
-	flags.StringVar(&d.HealthTimeout, "readiness-timeout", "",
-		"how long to wait for a cluster to become healthy (default 30m for the last wave, 3m for other waves)")
-	cmdutil.AddFlagAlias(set, "maximum-failures", "max-failures")
-	cmdutil.AddFlagAlias(set, "skip-absent", "skip-disconnected")
-	cmdutil.AddFlagAlias(set, "await-absent", "wait-for-disconnected")
-	cmdutil.AddFlagAlias(set, "settle", "readiness-timeout")
-	return set
 }
 
 func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {

@@ -17,6 +17,9 @@ import (
 // Clouddriver.
 const maxDynamicGroups = 200
 
+// maxDefinitionBytes is the capacity of the database column that stores a definition.
+const maxDefinitionBytes = 65535
+
 // ErrDefinedInConfig means that a group can be changed only in the configuration file. ErrNoDynamicGroup means that no
 // group with that name was created at run time.
 var (
@@ -141,6 +144,11 @@ func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
 // Set creates or updates a group. The change takes effect on this bridge immediately. authorize must accept both the
 // new definition and the one that it replaces.
 func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
+	if len(definition) > maxDefinitionBytes {
+		return fmt.Errorf("%w: the definition has %d bytes, and the limit is %d; select members by label instead of "+
+			"by name, or define the group in the bridge configuration", ErrInvalidDefinition, len(definition),
+			maxDefinitionBytes)
+	}
 	spec, err := r.parseDefinition(definition)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidDefinition, err)

@@ -5,13 +5,13 @@
 // stored definitions into a Spec, so both accept the same keys and values.
 //
 // To add an option, add a field to both types and to both Fields methods. The configuration decoder and the console's
-// form handler find it there. Then add a flag to "fairlead group set" and an input to the console's group_form.html.
+// form handler find it there. Then copy it in Spec.Definition, and add a flag to "fairlead group set" and an input to
+// the console's group_form.html.
 //
 // Keys are stored in the database and must never change. This package imports no other package of the bridge.
 package groupspec
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -35,9 +35,11 @@ type Spec struct {
 	Zones []string
 	// Labels has a pattern for the value of each label that a member must have.
 	Labels map[string]string
-	// Waves sets the cumulative size of each wave: the number of members that are updated by its end. An implicit last
-	// wave updates the remaining members.
+	// Waves lists the waves in order. An implicit last wave updates the remaining members.
 	Waves []Wave
+	// MaxConcurrent limits the members that are changed but not yet healthy, in the waves that set no limit. Zero means
+	// no limit.
+	MaxConcurrent int
 	// MaximumFailures is how many members may fail without stopping the rollout.
 	MaximumFailures int
 	// SkipAbsent skips members whose agent is disconnected. Otherwise, such a member blocks the whole change.
@@ -72,36 +74,11 @@ func (s *Spec) Fields() map[string]any {
 		"skipAbsent":      &s.SkipAbsent,
 		"awaitAbsent":     &s.AwaitAbsent,
 		"settle":          &s.Settle,
-	}
-}
-
-// Definition is a group as a user wrote it, without defaults or validation. Spec documents the field for each key.
-type Definition struct {
-	Name             string            `json:"name"`
-	AccountPatterns  []string          `json:"accounts"`
-	ExcludePatterns  []string          `json:"except,omitempty"`
-	Zones            []string          `json:"zones,omitempty"`
-	Labels           map[string]string `json:"labels,omitempty"`
-	Waves            []string          `json:"waves,omitempty"`
-	MaximumFailures  json.Number       `json:"maximumFailures,omitempty"`
-	SkipDisconnected bool              `json:"skipAbsent,omitempty"`
-	ReconnectTimeout string            `json:"awaitAbsent,omitempty"`
-	HealthTimeout    string            `json:"settle,omitempty"`
-}
-
-// Fields returns a pointer to each field, by key.
-func (d *Definition) Fields() map[string]any {
-	return map[string]any{
-		"name":            &d.Name,
-		"accounts":        &d.AccountPatterns,
-		"except":          &d.ExcludePatterns,
-		"zones":           &d.Zones,
-		"labels":          &d.Labels,
-		"waves":           &d.Waves,
-		"maximumFailures": &d.MaximumFailures,
-		"skipAbsent":      &d.SkipDisconnected,
-		"awaitAbsent":     &d.ReconnectTimeout,
-		"settle":          &d.HealthTimeout,
+		"maxConcurrent":   &s.MaxConcurrent,
+		"autoRollback":    &s.AutoRollback,
+		"substitute":      &s.Substitute,
+		"values":          &s.Values,
+		"overrides":       &s.Overrides,
 	}
 }
 

@@ -6,32 +6,58 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
-// Wave is the cumulative size of a wave: the number of members that are updated by its end. The size is either a number
-// of accounts or a fraction of all members, from 0 to 1.
+// allMembers is the size of a wave that updates all remaining members.
+const allMembers = "all"
+
+// Wave describes one wave of a rollout. A wave has either a selector or a size.
 type Wave struct {
+	// Accounts and Share are the cumulative size: the number of members that are updated by the end of the wave. The
+	// size is either a number of accounts or a fraction of all members, from 0 to 1.
 	Accounts int
 	Share    float64
+	// Selector chooses the members of the wave. It is nil if the wave has a size.
+	Selector *WaveSelector
+	// Soak is how long the members of the wave must stay healthy before the rollout continues.
+	Soak time.Duration
+	// MaxConcurrent limits the members of the wave that are changed but not yet healthy. If it is zero, the limit of
+	// the group applies.
+	MaxConcurrent int
 }
 
-// ParseWaves parses numbers and percentages. The last value may be "all". It returns an error for each invalid value.
-func ParseWaves(values []string) (waves []Wave, problems []error) {
-	for i, text := range values {
-		share, isShare := strings.CutSuffix(strings.TrimSpace(text), "%")
-		number, err := strconv.Atoi(strings.TrimSpace(share))
-		switch {
-		case strings.EqualFold(text, "all") && i == len(values)-1:
-		case err != nil || number < 1 || isShare && number > 100:
-			problems = append(problems,
-				fmt.Errorf("invalid value %q: must be a number of accounts or a percentage such as 10%%", text))
-		case isShare:
-			waves = append(waves, Wave{Share: float64(number) / 100})
-		default:
-			waves = append(waves, Wave{Accounts: number})
-		}
+// WaveSelector matches the members that match one of its account patterns and all of its label patterns. If it has no
+// account patterns, only the labels count.
+type WaveSelector struct {
+	Accounts []string
+	Labels   map[string]string
+}
+
+// ParseWaveSize parses a number of accounts or a percentage. The size of the last wave may also be "all".
+func ParseWaveSize(text string, isLast bool) (Wave, error) {
+	share, isShare := strings.CutSuffix(strings.TrimSpace(text), "%")
+	number, err := strconv.Atoi(strings.TrimSpace(share))
+	switch {
+	case IsAllMembers(text) && isLast:
+		return Wave{Share: 1}, nil
+	case err != nil || number < 1 || isShare && number > 100:
+		return Wave{}, fmt.Errorf("invalid value %q: must be a number of accounts or a percentage such as 10%%", text)
+	case isShare:
+		return Wave{Share: float64(number) / 100}, nil
 	}
-	return waves, problems
+	return Wave{Accounts: number}, nil
+}
+
+// IsAllMembers reports whether size is the keyword for all remaining members.
+func IsAllMembers(size string) bool { return strings.EqualFold(size, allMembers) }
+
+// formatSize returns the size as a user writes it.
+func (w Wave) formatSize() string {
+	if w.Accounts > 0 {
+		return strconv.Itoa(w.Accounts)
+	}
+	return fmt.Sprintf("%.0f%%", w.Share*100)
 }
 
 // SplitWaves splits members into waves, in order. No wave is empty.

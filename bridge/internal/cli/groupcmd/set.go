@@ -1,0 +1,162 @@
+package groupcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+)
+
+// maxGroupFileBytes limits the file that "group set" reads. It leaves room for comments in the largest definition.
+const maxGroupFileBytes = 1 << 20
+
+// setFlags holds the flags of "group set".
+type setFlags struct {
+	file string
+	// definition holds the flags that need no conversion.
+	definition                 groupspec.Definition
+	waveSizes                  []string
+	maxFailures, maxConcurrent uint32
+}
+
+// flagsBySetting returns the flag that sets each key of a definition, followed by the flag's aliases.
+func flagsBySetting() map[string][]string {
+	return map[string][]string{
+		"accounts": {"accounts"}, "except": {"except"}, "zones": {"zones"}, "labels": {"labels"}, "waves": {"waves"},
+		"maximumFailures": {"max-failures", "maximum-failures"},
+		"skipAbsent":      {"skip-disconnected", "skip-absent"},
+		"awaitAbsent":     {"wait-for-disconnected", "await-absent"},
+		"settle":          {"readiness-timeout", "settle"},
+		"maxConcurrent":   {"max-concurrent"},
+		"autoRollback":    {"auto-rollback"},
+		"substitute":      {"substitute"},
+	}
+}
+
+func groupSetCommand(o *cmdutil.Options) *cobra.Command {
+	var f setFlags
+	set := &cobra.Command{
+		Use:   "set GROUP --accounts PATTERN,... | set GROUP --file FILE",
+		Short: "Create or replace a group",
+		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
+within seconds. Settings that you omit revert to their defaults (see docs/groups.md).
+
+With --file, the command reads the settings from YAML or JSON, in the format of an accounts.groups
+entry. Use a file for values, overrides, and waves that have a selector or a soak time. Flags
+override the settings in the file.
+
+To change a group that is defined in the bridge configuration, edit that configuration instead.`,
+		Example: `  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%
+  fairlead group set edge --accounts 'edge-*' --skip-disconnected --readiness-timeout 10m
+  fairlead group set shops --accounts 'shop-*' --max-concurrent 20 --auto-rollback
+  fairlead group set shops -f shops.yaml`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			d, err := f.buildDefinition(c, args[0])
+			if err != nil {
+				return err
+			}
+			request, err := d.ToSetGroupRequest()
+			if err != nil {
+				return err
+			}
+			if _, err := cmdutil.Call(o, c, cmdutil.AdminClient.SetGroup, request); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
+			return nil
+		},
+	}
+	flags, d := set.Flags(), &f.definition
+	flags.StringVarP(&f.file, "file", "f", "", "YAML or JSON file with the group's settings, or - for standard input")
+	cmdutil.AccountPatternsVar(flags, &d.AccountPatterns, "accounts", nil,
+		"include accounts whose names match these patterns")
+	cmdutil.AccountPatternsVar(flags, &d.ExcludePatterns, "except", nil,
+		"exclude accounts whose names match these patterns")
+	flags.StringSliceVar(&d.Zones, "zones", nil,
+		"include only accounts served by agents in zones that match these patterns")
+	flags.StringToStringVar(&d.Labels, "labels", nil,
+		"include only accounts with these labels, such as env=prod,region=eu-*")
+	flags.StringSliceVar(&f.waveSizes, "waves", nil, "total number or percentage of clusters updated by the end of "+
+		`each wave, separated by commas (default "1,10%", then the rest)`)
+	flags.Uint32Var(&f.maxFailures, "max-failures", 0, "number of clusters that may fail without stopping the rollout")
+	flags.Uint32Var(&f.maxConcurrent, "max-concurrent", 0,
+		"maximum number of clusters that are changed but not yet healthy (default no limit)")
+	flags.BoolVar(&d.SkipDisconnected, "skip-disconnected", false, "skip clusters whose agent is disconnected")
+	flags.StringVar(&d.ReconnectTimeout, "wait-for-disconnected", "",
+		"how long to wait for disconnected agents, such as 5m")
+	flags.StringVar(&d.HealthTimeout, "readiness-timeout", "",
+		"how long to wait for a cluster to become healthy (default 30m for the last wave, 3m for other waves)")
+	flags.BoolVar(&d.AutoRollback, "auto-rollback", false, "restore the changed clusters when a rollout stops")
+	flags.BoolVar(&d.Substitute, "substitute", false, "replace placeholders such as ((fairlead.account)) in manifests")
+	for _, names := range flagsBySetting() {
+		for _, alias := range names[1:] {
+			cmdutil.AddFlagAlias(set, alias, names[0])
+		}
+	}
+	return set
+}
+
+// buildDefinition returns the settings of the file, if there is one, overridden by the flags that the user set.
+func (f *setFlags) buildDefinition(c *cobra.Command, name string) (d groupspec.Definition, err error) {
+	fromFlags := f.definition
+	fromFlags.Waves = groupspec.WavesOfSizes(f.waveSizes...)
+	fromFlags.MaximumFailures = groupspec.FormatCount(int(f.maxFailures))
+	fromFlags.MaxConcurrent = groupspec.FormatCount(int(f.maxConcurrent))
+	fromFlags.HealthTimeout, err = cmdutil.ConvertDaysToHours("readiness-timeout", fromFlags.HealthTimeout)
+	if err != nil {
+		return d, err
+	}
+	fromFlags.ReconnectTimeout, err = cmdutil.ConvertDaysToHours("wait-for-disconnected", fromFlags.ReconnectTimeout)
+	if err != nil {
+		return d, err
+	}
+	if c.Flags().Changed("file") {
+		if d, err = readGroupFile(c, f.file); err != nil {
+			return d, err
+		}
+		if d.Name != "" && d.Name != name {
+			return d, cmdutil.UsageErrorf("the file defines group %q, not %q; change or remove the name in the file",
+				d.Name, name)
+		}
+	}
+	d.Name = name
+	for key, names := range flagsBySetting() {
+		for _, flag := range names {
+			if c.Flags().Changed(flag) {
+				reflect.ValueOf(d.Fields()[key]).Elem().Set(reflect.ValueOf(fromFlags.Fields()[key]).Elem())
+			}
+		}
+	}
+	return d, nil
+}
+
+// readGroupFile reads the settings of a group from a file, or from standard input if the file is "-".
+func readGroupFile(c *cobra.Command, file string) (groupspec.Definition, error) {
+	input := c.InOrStdin()
+	if file == "-" {
+		file = "standard input"
+	} else {
+		opened, err := os.Open(file)
+		if err != nil {
+			return groupspec.Definition{}, err
+		}
+		defer func() { _ = opened.Close() }()
+		input = opened
+	}
+	content, err := io.ReadAll(io.LimitReader(input, maxGroupFileBytes+1))
+	if err != nil {
+		return groupspec.Definition{}, err
+	}
+	if len(content) > maxGroupFileBytes {
+		return groupspec.Definition{}, fmt.Errorf("%s is larger than 1 MiB; expected the settings of one group", file)
+	}
+	spec, err := config.DecodeGroupFile(file, content)
+	return spec.Definition(), err
+}
