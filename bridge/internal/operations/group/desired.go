@@ -73,7 +73,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	if signals, err := e.groups.Journal.RolloutSignals(ctx, e.id); err != nil || signals.StopReason != "" {
 		return err
 	}
-	return e.storeDesiredState(ctx, steps)
+	return e.storeDesiredState(ctx, state, steps)
 }
 
 // markOutdated marks every object that the rollout changes as outdated.
@@ -110,7 +110,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 
 // storeDesiredState writes the changes of a successful rollout to the desired state. An object that was patched or
 // rolled back stays outdated.
-func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) error {
+func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, steps []plan.Step) error {
 	e.mu.Lock()
 	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.DeletedObjects)), e.detail.ObjectWasUpToDate
 	e.mu.Unlock()
@@ -126,7 +126,7 @@ func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) er
 			err = e.groups.DesiredState.ScaleGroupObject(ctx, e.spec.Name, key, step.Op.GetScale().GetReplicas())
 		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
 			len(key) <= maxObjectKeyLength:
-			err = e.storeManifest(ctx, key, step)
+			err = e.storeManifest(ctx, state, key, step)
 		}
 		if err != nil {
 			return err
@@ -137,9 +137,15 @@ func (e *execution) storeDesiredState(ctx context.Context, steps []plan.Step) er
 
 // storeManifest stores a step's operation in the desired state. The operation is encrypted, because it may contain a
 // Secret.
-func (e *execution) storeManifest(ctx context.Context, key string, step plan.Step) error {
-	op := proto.CloneOf(step.Op)
-	op.Caller = nil
+func (e *execution) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
+	op, isTemplate, err := e.desiredOperation(state, step)
+	if op == nil || err != nil {
+		return err
+	}
+	op = proto.CloneOf(op)
+	if op.Caller = nil; isTemplate {
+		op = wrapTemplate(op)
+	}
 	content, err := proto.Marshal(op)
 	if err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -21,6 +23,7 @@ import (
 // member must run that manifest now, and the members that run other versions must not outnumber those that run it.
 type driftDetector struct {
 	groups *Groups
+	spec   *groupspec.Spec
 	// objects lists the desired objects in the order in which they can be applied.
 	objects      []*desiredObject
 	outdatedKeys []string
@@ -33,6 +36,8 @@ type desiredObject struct {
 	key  string
 	plan *plan.Plan
 	step plan.Step
+	// template is set if step has placeholders. Groups.desiredStepFor returns the step for a member.
+	template *substitution.Template
 	// replicas is set if the object was scaled after it was deployed.
 	replicas      *int32
 	stateByMember map[string]memberObjectState
@@ -46,15 +51,24 @@ type memberObjectState struct {
 	missing                     bool
 	contentHash                 string
 	replicas                    int64
+	// step is the desired step with the member's values.
+	step plan.Step
+	// appliedOp is the operation that the object was applied from, if that was the desired manifest with the current
+	// or with earlier values.
+	appliedOp *linkv1.Operation
 
-	problem                  string
-	outOfScope, disconnected bool
+	problem string
+	// skipped is true if the problem does not prevent a sync of the member's other objects.
+	skipped, disconnected bool
 }
 
 // checkDrift reads the desired objects in the selected members. An object that is out of sync in any selected member is
 // then read in all members.
 func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftDetector, error) {
-	s := &driftDetector{groups: g}
+	s := &driftDetector{groups: g, spec: g.findSpec(group)}
+	if s.spec == nil {
+		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
 	if err := s.loadDesiredState(ctx, group); err != nil {
 		return nil, err
 	}
@@ -72,7 +86,7 @@ func (g *Groups) checkDrift(ctx context.Context, group string, members, selected
 	})
 	for _, o := range needed {
 		running := o.countMembers(func(state memberObjectState) bool {
-			return state.hasDesiredManifest && !state.drifted
+			return state.appliedOp != nil && !state.drifted && state.problem == ""
 		})
 		other := o.countMembers(func(state memberObjectState) bool {
 			return state.problem == "" && !state.missing
@@ -124,6 +138,7 @@ func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject)
 	if err := proto.Unmarshal(content, op); err != nil {
 		return nil, err
 	}
+	op, isTemplate := unwrapTemplate(op)
 	p, err := plan.New([]*linkv1.Operation{op}, "", callerOf(ctx))
 	if err != nil {
 		return nil, err
@@ -131,10 +146,14 @@ func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject)
 	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
-	return &desiredObject{
+	o := &desiredObject{
 		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas,
 		stateByMember: map[string]memberObjectState{},
-	}, nil
+	}
+	if isTemplate {
+		o.template, err = substitution.Parse(p, s.spec)
+	}
+	return o, err
 }
 
 // readObjects reads the objects in one member and records their states. It stops early if the member's agent is
@@ -143,15 +162,14 @@ func (s *driftDetector) readObjects(ctx context.Context, member string, objects 
 	for _, o := range objects {
 		var state memberObjectState
 		if err := s.groups.validateScope(ctx, member, o.plan); err != nil {
-			state.problem, state.outOfScope = err.Error(), true
+			state.problem, state.skipped = err.Error(), true
 		} else if live, a := s.groups.getObject(ctx, member, newGet(o.step.Ref)); !a.ok() {
 			state.problem, state.disconnected = a.toProblem(nil, o.step.MayTouchSecret).Reason, a.isDisconnected()
 		} else {
 			fingerprint := live.Fingerprint()
 			state.missing, state.contentHash, state.replicas = live == nil, fingerprint.ContentHash,
 				fingerprint.Replicas
-			state.hasDesiredManifest = live != nil &&
-				(live.WasAppliedFrom(o.step.Manifest) || o.usesSourceCapacity() && live.HasContent(o.step.Manifest))
+			s.compareWithDesired(ctx, o, member, live, &state)
 		}
 		s.recordState(o, member, state)
 		if state.disconnected {
@@ -167,11 +185,11 @@ func (s *driftDetector) detectDrift(ctx context.Context, member string, objects 
 		s.mu.Lock()
 		state := o.stateByMember[member]
 		s.mu.Unlock()
-		if !state.hasDesiredManifest || !o.step.Ref.IsController() && !o.step.Ref.HasKind("configMap", "secret") {
+		if state.appliedOp == nil || !o.step.Ref.IsController() && !o.step.Ref.HasKind("configMap", "secret") {
 			continue
 		}
 		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
-		a := s.groups.runOnMember(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
+		a := s.groups.runOnMember(timeoutCtx, member, plan.AsDryRun(state.appliedOp), false)
 		cancel()
 		// Ignore a failed dry run, which occurs if the member is frozen or its webhooks reject dry runs. The last
 		// applied manifest alone then determines whether the object is in sync.
@@ -196,11 +214,4 @@ func (o *desiredObject) countMembers(matches func(memberObjectState) bool) (n in
 		}
 	}
 	return n
-}
-
-// usesSourceCapacity reports whether the manifest has Spinnaker's use-source-capacity strategy, with which each member
-// keeps its own number of replicas.
-func (o *desiredObject) usesSourceCapacity() bool {
-	return o.step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
-		o.step.Ref.HasKind("deployment", "replicaSet", "statefulSet")
 }

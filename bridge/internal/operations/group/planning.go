@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"regexp"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -39,6 +41,9 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if member == "" {
 		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
 	}
+	if member == group && deploys {
+		return g.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
+	}
 	if account, found := g.Accounts.Find(ctx, member); !found || !isMember(r, &account) {
 		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
@@ -55,6 +60,22 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 		_, _ = output.Write(a.output) // A write error means that the caller has disconnected.
 	}
 	return a.outcome, call.ReadScopeMember, a.err
+}
+
+// readForNewMember runs a planning read for an imaginary member that has no workloads yet. With the use-source-capacity
+// strategy, Clouddriver overwrites the replicas in the plan of every member that has the workload. Only the plan of
+// this member keeps the manifest's own replicas, which may be a placeholder, for the desired state. The plan never
+// runs.
+func (g *Groups) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	output io.Writer) *linkv1.Outcome {
+	get := op.GetGet()
+	if ref := (plan.Ref{Kind: get.GetKind(), Name: get.GetName()}); ref.IsController() {
+		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+			Cause: linkv1.Failure_CAUSE_SERVER, Code: http.StatusNotFound, Reason: "NotFound",
+			Message: ref.String() + " not found",
+		}}}
+	}
+	return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output)
 }
 
 // readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all

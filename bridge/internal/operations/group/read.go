@@ -29,7 +29,7 @@ func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	case *linkv1.Operation_Get:
 		merge = g.mergeObjects
 	case *linkv1.Operation_List:
-		merge = mergeLists
+		merge = g.listMerger(ctx, r)
 	case *linkv1.Operation_Logs:
 		merge = joinLogs
 	case *linkv1.Operation_RolloutHistory:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -36,6 +37,8 @@ type rolloutDetail struct {
 	ClaimedObjects map[string]string        `json:"claims,omitempty"`
 	DeletedObjects map[string]bool          `json:"deleted,omitempty"`
 	Members        map[string]*memberDetail `json:"members,omitempty"`
+	// Values holds the values that the rollout started with. It is nil if the rollout does not substitute.
+	Values *substitution.Snapshot `json:"values,omitempty"`
 	// IsPartialUndo is true if the rollout is an undo that rolls back only the members that an incomplete rollout
 	// changed.
 	IsPartialUndo bool `json:"restricted,omitempty"`

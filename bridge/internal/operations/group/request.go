@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
 )
 
 // This file defines the request that every rollout starts from, and looks up the request's group.
@@ -26,6 +27,10 @@ type rolloutRequest struct {
 	// members lists the accounts that may take part, in rollout order. plans has an entry for each member.
 	members []string
 	plans   map[string]memberPlan
+	// values holds the values that were substituted in plans. It is nil if the rollout does not substitute.
+	values *substitution.Snapshot
+	// newMemberPlan is the plan for a member that has no workloads yet, or nil (see Groups.readForNewMember).
+	newMemberPlan *plan.Plan
 	// replanEachWave and plannedWave are the values for rollout.Config.ReplanEachWave and rollout.Config.PlannedWave.
 	replanEachWave bool
 	plannedWave    int

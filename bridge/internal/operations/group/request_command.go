@@ -76,6 +76,16 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		}
 	}
 	req.setSharedPlan(p, members, existing)
+	// An old plugin reads the source capacity from one member, whose replicas may come from a value.
+	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, usesSourceCapacity) {
+		err = errors.New("use-source-capacity with substitution needs a newer plugin; upgrade the plugin")
+	} else {
+		err = g.substitute(ctx, &req, existing)
+	}
+	if err != nil {
+		return failedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
+	}
+	warnings := g.substitutionWarnings(&req)
 	e := g.newExecution(ctx, req)
 	res, err := e.run(ctx, existing)
 	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
@@ -92,10 +102,15 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		// apply would succeed without running the Job again. The delete is safe to retry.
 		return nil, &notStartedError{errors.New(res.errorMessage)}
 	case res.errorMessage != "":
-		return failedOutcome(res.errorMessage), nil
+		outcome := failedOutcome(res.errorMessage)
+		outcome.Warnings = warnings
+		return outcome, nil
+	}
+	if res.outputs != nil && !req.plans[res.outputs.member].planningFailed() {
+		p = req.plans[res.outputs.member].Plan // A manifest that stands in for a missing output must have values.
 	}
 	outcome, printed := res.outputs.forCommand(p, 0)
-	outcome.Warnings = append(outcome.Warnings, res.warnings...)
+	outcome.Warnings = slices.Concat(outcome.Warnings, warnings, res.warnings)
 	_, _ = output.Write(printed) // A write error means that the caller has disconnected.
 	return outcome, nil
 }

@@ -84,16 +84,23 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	if err := req.setPlans(ctx, m, members, existing); err != nil {
 		return fail("%s; nothing was changed", err)
 	}
+	if err := g.substitute(ctx, &req, existing); err != nil {
+		return fail("%s; nothing was changed", err)
+	}
 	unplanned := slices.DeleteFunc(slices.Clone(req.members), func(name string) bool {
 		_, planned := req.plans[name]
 		return planned
 	})
 	res := executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: unplanned}}
+	if spec.Substitute && req.verb == deployVerb && req.newMemberPlan == nil {
+		res.replanRequest.Members = append(unplanned, spec.Name) // The group's name stands for a new member.
+	}
 	if existing != nil || len(unplanned) == 0 {
 		if res, err = g.newExecution(ctx, req).run(ctx, existing); err != nil {
 			return err
 		}
 	}
+	res.warnings = append(g.substitutionWarnings(&req), res.warnings...)
 	req.respond(res, send)
 	return nil
 }
@@ -141,9 +148,12 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 				return err
 			}
 		}
-		if p.GetMember() == "" {
+		switch p.GetMember() {
+		case "":
 			r.setSharedPlan(parsed[key], members, existing)
-		} else {
+		case r.spec.Name:
+			r.newMemberPlan = parsed[key]
+		default:
 			r.plans[p.GetMember()], r.replanEachWave = memberPlan{Plan: parsed[key]}, true
 		}
 	}

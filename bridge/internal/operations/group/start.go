@@ -28,6 +28,7 @@ func (g *Groups) newExecution(ctx context.Context, r rolloutRequest) *execution 
 		},
 		detail: rolloutDetail{
 			ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{}, Members: map[string]*memberDetail{},
+			Values: r.values,
 		},
 	}
 }

@@ -156,7 +156,7 @@ func (s *driftDetector) planMember(ctx context.Context, member, id string) (Acco
 				return synced, memberPlan{}, err
 			}
 			commands = append(commands, objectCommands...)
-		case !state.outOfScope && unavailable == nil:
+		case !state.skipped && unavailable == nil:
 			unavailable = &memberPlan{problem: problemf("%s: %s", o.key, state.problem),
 				disconnected: state.disconnected}
 		}
@@ -171,9 +171,9 @@ func (s *driftDetector) planMember(ctx context.Context, member, id string) (Acco
 // syncCommands returns the operations that deploy the object to a member, using the same Spinnaker strategy as the
 // pipeline stage that originally deployed it.
 func (o *desiredObject) syncCommands(state memberObjectState) (commands []*linkv1.Operation, err error) {
-	op, ref := o.step.Op, o.step.Ref
-	if o.usesSourceCapacity() && !state.missing {
-		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(state.replicas)); err != nil {
+	op, ref := state.step.Op, o.step.Ref
+	if usesSourceCapacity(o.step) && !state.missing {
+		if op, err = plan.WithManifest(op, state.step.Manifest.WithReplicas(state.replicas)); err != nil {
 			return nil, err
 		}
 	}

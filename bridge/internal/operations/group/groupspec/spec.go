@@ -110,5 +110,5 @@ func (s *Spec) Validate(others []Spec) (problems []error) {
 	if slices.ContainsFunc(others, func(other Spec) bool { return accountname.Conflict(other.Name, s.Name) }) {
 		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
 	}
-	return problems
+	return append(problems, s.validateValues()...)
 }

@@ -1,5 +1,25 @@
 package groupspec
 
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/labels"
+)
+
+const (
+	maxValueNames = 100
+	maxValueBytes = 4096
+	maxOverrides  = 1000
+)
+
+var valueNamePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,62}$`)
+
 // Values maps the name of each value to a string, an int64 or a bool. Other types are not allowed, so that a value
 // cannot change the structure of a manifest.
 type Values map[string]any
@@ -10,4 +30,175 @@ type Override struct {
 	Accounts []string          `json:"accounts,omitempty"`
 	Labels   map[string]string `json:"labels,omitempty"`
 	Values   Values            `json:"values"`
+}
+
+// ValueType is the type of a value, as messages name it.
+type ValueType string
+
+// The types that a value can have.
+const (
+	StringType  ValueType = "string"
+	IntegerType ValueType = "integer"
+	BooleanType ValueType = "boolean"
+)
+
+// typeOf returns the type of a value, or "" if the type is not allowed.
+func typeOf(value any) ValueType {
+	switch value.(type) {
+	case string:
+		return StringType
+	case int64:
+		return IntegerType
+	case bool:
+		return BooleanType
+	}
+	return ""
+}
+
+// MemberValue is the value that one member gets for a name.
+type MemberValue struct {
+	Text string
+	Type ValueType
+	// Source is the setting that provides the value: "values" or an override, such as "overrides[2]".
+	Source string
+	// SelectedByLabels is true if the value comes from an override that does not restrict account names. Any member can
+	// obtain such a value, because agents declare their own labels.
+	SelectedByLabels bool
+}
+
+// ValuesFor returns the values of a member, by name. Overrides that restrict account names take precedence over
+// overrides that select only by labels, so that a label never displaces a value that is assigned by name. Among
+// overrides of the same sort, the last one takes precedence.
+func (s *Spec) ValuesFor(account string, accountLabels map[string]string) map[string]MemberValue {
+	resolved := map[string]MemberValue{}
+	set := func(values Values, source string, byLabels bool) {
+		for name, value := range values {
+			resolved[name] = MemberValue{
+				Text: fmt.Sprint(value), Type: typeOf(value), Source: source, SelectedByLabels: byLabels,
+			}
+		}
+	}
+	set(s.Values, "values", false)
+	for _, byLabels := range []bool{true, false} {
+		for i, o := range s.Overrides {
+			if o.restrictsNames() != byLabels && o.Matches(account, accountLabels) {
+				set(o.Values, overrideKey(i), byLabels)
+			}
+		}
+	}
+	return resolved
+}
+
+// ValueNames returns the sorted names of all values that have a default or an override.
+func (s *Spec) ValueNames() []string {
+	all := Values{}
+	maps.Copy(all, s.Values)
+	for _, o := range s.Overrides {
+		maps.Copy(all, o.Values)
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// UnmatchedOverrides returns a message for each override that matches no member. labelsByMember has the labels of every
+// member.
+func (s *Spec) UnmatchedOverrides(labelsByMember map[string]map[string]string) (messages []string) {
+	for i, o := range s.Overrides {
+		if !o.matchesAny(labelsByMember) {
+			messages = append(messages, fmt.Sprintf("%s (%s) matches no member; correct its selector or remove it",
+				overrideKey(i), o.describeSelector()))
+		}
+	}
+	return messages
+}
+
+// Matches reports whether the override applies to a member.
+func (o *Override) Matches(account string, accountLabels map[string]string) bool {
+	if len(o.Accounts) > 0 && !glob.MatchAny(o.Accounts, account) {
+		return false
+	}
+	for label, pattern := range o.Labels {
+		if value, found := accountLabels[label]; !found || !glob.Match(pattern, value) {
+			return false
+		}
+	}
+	return true
+}
+
+func (o *Override) matchesAny(labelsByMember map[string]map[string]string) bool {
+	for member, memberLabels := range labelsByMember {
+		if o.Matches(member, memberLabels) {
+			return true
+		}
+	}
+	return false
+}
+
+// restrictsNames reports whether the override applies only to certain account names. The pattern "*" is no restriction.
+func (o *Override) restrictsNames() bool {
+	return len(o.Accounts) > 0 &&
+		!slices.ContainsFunc(o.Accounts, func(pattern string) bool { return strings.Trim(pattern, "*") == "" })
+}
+
+func (o *Override) describeSelector() string {
+	selector := Spec{Accounts: o.Accounts, Labels: o.Labels}
+	return strings.TrimPrefix(selector.DescribeSelector(), " with ")
+}
+
+func overrideKey(i int) string { return fmt.Sprintf("overrides[%d]", i) }
+
+// validateValues returns the problems of Values and Overrides. Each error begins with the invalid key.
+func (s *Spec) validateValues() (problems []error) {
+	add := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	if n := len(s.Overrides); n > maxOverrides {
+		add("overrides: the group has %d overrides, and the limit is %d; use patterns or labels", n, maxOverrides)
+		return problems
+	}
+	if n := len(s.ValueNames()); n > maxValueNames {
+		add("values: the group has %d value names, and the limit is %d", n, maxValueNames)
+		return problems
+	}
+	type firstUse struct {
+		key       string
+		valueType ValueType
+	}
+	firstUses := map[string]firstUse{}
+	validate := func(parent string, values Values) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			key, valueType := parent+"."+name, typeOf(values[name])
+			text, _ := values[name].(string)
+			switch first, used := firstUses[name]; {
+			case !valueNamePattern.MatchString(name):
+				add("%s: invalid name %.70q; start with a letter, and use at most 63 letters, digits, '-' and '_'", parent, name)
+			case valueType == "":
+				add("%s: a value must be a string, an integer or a boolean; put quotes around it to make it a string", key)
+			case len(text) > maxValueBytes:
+				add("%s: the value has %d bytes, and the limit is %d", key, len(text), maxValueBytes)
+			case !utf8.ValidString(text):
+				add("%s: the value is not valid UTF-8; encode it as base64", key)
+			case !used:
+				firstUses[name] = firstUse{key, valueType}
+			case first.valueType != valueType:
+				add("%s: %.40q has type %s, but %s has type %s; use one type for each name", key,
+					fmt.Sprint(values[name]), valueType, first.key, first.valueType)
+			}
+		}
+	}
+	validate("values", s.Values)
+	for i, o := range s.Overrides {
+		key := overrideKey(i)
+		if len(o.Accounts) == 0 && len(o.Labels) == 0 {
+			add(`%s: an override needs "accounts" or "labels"; put the values for all members in the group's "values"`, key)
+		}
+		if err := glob.ValidateAccountPatterns(o.Accounts); err != nil && len(o.Accounts) > 0 {
+			add("%s.%w", key, err)
+		}
+		if err := labels.Validate(o.Labels); err != nil {
+			add("%s.%w", key, err)
+		}
+		if len(o.Values) == 0 {
+			add("%s.values: an override needs at least one value; add a value or remove the override", key)
+		}
+		validate(key+".values", o.Values)
+	}
+	return problems
 }

@@ -95,6 +95,11 @@ func (o Object) HasContent(manifest Object) bool {
 	return containsFields(o.comparableContent(), manifest.comparableContent())
 }
 
+// EqualIgnoringReplicas reports whether two manifests differ at most in their number of replicas.
+func (o Object) EqualIgnoringReplicas(other Object) bool {
+	return jsonEqual(o["metadata"], other["metadata"]) && jsonEqual(o.comparableContent(), other.comparableContent())
+}
+
 // EqualIgnoringMetadata reports whether two values of LastAppliedAnnotation differ at most in their metadata.
 func EqualIgnoringMetadata(a, b string) bool {
 	if a == b {

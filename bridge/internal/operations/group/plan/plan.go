@@ -29,6 +29,31 @@ type Plan struct {
 	// the change. Two rollouts conflict if they claim the same key, unless both have the same non-empty digest for it.
 	// That exception is needed because many pipelines apply the same Namespace.
 	ClaimedObjects map[string]string
+	// Template is the plan with placeholders that this plan was rendered from, or nil. In a rendered plan, only Steps
+	// has the member's values, and Commands still has the placeholders.
+	Template *Plan
+}
+
+// Unsubstituted returns the plan without the values of any member. p may be nil.
+func (p *Plan) Unsubstituted() *Plan {
+	if p == nil || p.Template == nil {
+		return p
+	}
+	return p.Template
+}
+
+// FindManifestStep returns the last step with a manifest for the object with the given key, or the zero Step. p may be
+// nil.
+func (p *Plan) FindManifestStep(key string) (found Step) {
+	if p == nil {
+		return found
+	}
+	for _, step := range p.Steps {
+		if step.Manifest != nil && step.Ref.Key() == key {
+			found = step
+		}
+	}
+	return found
 }
 
 // Step is one operation on one object, or on the objects that a selector matches.

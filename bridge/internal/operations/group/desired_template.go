@@ -1,0 +1,158 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file stores manifests with placeholders in the desired state, and substitutes them again for a member.
+
+// wrapTemplate returns the stored form of an operation with placeholders, which is a dry run of the operation. A bridge
+// that does not support substitution therefore cannot apply the placeholders to a cluster.
+func wrapTemplate(op *linkv1.Operation) *linkv1.Operation { return plan.AsDryRun(op) }
+
+// unwrapTemplate returns the operation that a stored operation represents, and whether it is a template.
+func unwrapTemplate(stored *linkv1.Operation) (op *linkv1.Operation, isTemplate bool) {
+	if op := stored.GetRehearsal().GetOperation(); op != nil {
+		return op, true
+	}
+	return stored, false
+}
+
+// desiredOperation returns the operation to store for a step of a member's plan, without any values of that member. It
+// returns nil if there is no such operation, and the object then stays outdated.
+func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *linkv1.Operation, isTemplate bool,
+	err error) {
+	if e.values == nil {
+		return step.Op, false, nil
+	}
+	key := step.Ref.Key()
+	// Clouddriver copies fields from a member's live objects into its plan, such as the selector of a Service. Those
+	// fields can hold values of that member, so store a manifest only if all members agree on it.
+	var shared plan.Step
+	checked := map[*plan.Plan]bool{nil: true}
+	for _, m := range state.Members {
+		p := e.plans[m.Name].Unsubstituted()
+		if !m.Changed || checked[p] {
+			continue
+		}
+		checked[p] = true
+		own := p.FindManifestStep(key)
+		if shared.Op == nil {
+			shared = own
+		} else if !own.Manifest.EqualIgnoringReplicas(shared.Manifest) {
+			return nil, false, nil
+		}
+	}
+	if e.replanEachWave && usesSourceCapacity(shared) {
+		if shared = withReplicasOf(shared, e.newMemberPlan.FindManifestStep(key)); shared.Op == nil {
+			return nil, false, nil
+		}
+		shared.Op, err = plan.WithManifest(shared.Op, shared.Manifest)
+	}
+	return shared.Op, hasPlaceholder(shared), err
+}
+
+// withReplicasOf returns step with the spec.replicas of another step's manifest. It returns the zero Step if the other
+// step has no manifest.
+func withReplicasOf(step, other plan.Step) plan.Step {
+	if other.Manifest == nil {
+		return plan.Step{}
+	}
+	step.Manifest = step.Manifest.WithReplicas(0)
+	spec := step.Manifest.NestedObject("spec")
+	if spec["replicas"] = other.Manifest.NestedObject("spec")["replicas"]; spec["replicas"] == nil {
+		delete(spec, "replicas")
+	}
+	return step
+}
+
+// usesSourceCapacity reports whether a step's manifest has Spinnaker's use-source-capacity strategy, with which each
+// member keeps its own number of replicas.
+func usesSourceCapacity(step plan.Step) bool {
+	return step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
+		step.Ref.HasKind("deployment", "replicaSet", "statefulSet")
+}
+
+// desiredStepFor returns the step that applies a desired object to a member, with the member's current values.
+func (g *Groups) desiredStepFor(ctx context.Context, spec *groupspec.Spec, o *desiredObject,
+	member string) (plan.Step, error) {
+	if o.template == nil {
+		return o.step, nil
+	}
+	if !spec.Substitute {
+		return plan.Step{}, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
+			"enable substitution or deploy the resource again")
+	}
+	p, err := o.template.Render(g.lookupFor(ctx, spec, member))
+	if err != nil {
+		return plan.Step{}, err
+	}
+	return p.Steps[0], nil
+}
+
+// compareWithDesired records in state how a member's live object, which may be nil, relates to the desired object.
+func (s *driftDetector) compareWithDesired(ctx context.Context, o *desiredObject, member string, live plan.Object,
+	state *memberObjectState) {
+	step, err := s.groups.desiredStepFor(ctx, s.spec, o, member)
+	if state.step, state.hasDesiredManifest = step, o.wasAppliedTo(live, step.Manifest); state.hasDesiredManifest {
+		state.appliedOp = step.Op
+		return
+	}
+	state.appliedOp = o.withEarlierValues(live)
+	// A sync never changes an existing version, because running pods may use it.
+	versionHasOtherValues := state.appliedOp != nil && o.step.Manifest.IsVersioned()
+	switch {
+	case (err != nil || versionHasOtherValues) && isSupersededVersion(o, s.objects):
+		state.hasDesiredManifest = true // An old version keeps its old values, so there is nothing to sync.
+	case err != nil:
+		state.problem = err.Error()
+	case versionHasOtherValues:
+		state.problem = "the values have changed since this version was deployed; deploy again to create a new version"
+		state.skipped = true
+	}
+}
+
+// wasAppliedTo reports whether manifest is the last one that was applied to a live object. manifest is the desired
+// manifest with some member's values, or nil.
+func (o *desiredObject) wasAppliedTo(live, manifest plan.Object) bool {
+	return live != nil && manifest != nil &&
+		(live.WasAppliedFrom(manifest) || usesSourceCapacity(o.step) && live.HasContent(manifest))
+}
+
+// withEarlierValues returns the operation that a live object was applied from, if that was the object's template with
+// other values. Otherwise, it returns nil.
+func (o *desiredObject) withEarlierValues(live plan.Object) *linkv1.Operation {
+	if o.template == nil || live == nil {
+		return nil
+	}
+	applied := live.LastApplied()
+	if applied == nil {
+		applied = live
+	}
+	manifest := o.template.WithValuesOf(applied)
+	if !o.wasAppliedTo(live, manifest) {
+		return nil
+	}
+	op, _ := plan.WithManifest(o.step.Op, manifest) // A decoded manifest can always be encoded.
+	return op
+}
+
+// isSupersededVersion reports whether another version of a versioned object was deployed after it. objects must be in
+// the order of their last deploy.
+func isSupersededVersion(o *desiredObject, objects []*desiredObject) bool {
+	baseKey := func(step plan.Step) string {
+		step.Ref.Name, _, _ = step.Manifest.Version()
+		return step.Ref.Key()
+	}
+	return o.step.Manifest.IsVersioned() &&
+		slices.ContainsFunc(objects[slices.Index(objects, o)+1:], func(later *desiredObject) bool {
+			return later.step.Manifest.IsVersioned() && baseKey(later.step) == baseKey(o.step)
+		})
+}
