@@ -154,6 +154,10 @@ bench-accounts: bin/bench ## Benchmark Clouddriver startup and memory with 2,000
 bench-fleet: bin/bench bin/agent-fleet ## Benchmark 2,000 agents with 5,000 accounts on three bridges (ARGS="-agents 200 -accounts 500")
 	@bin/bench fleet $(ARGS)
 
+.PHONY: bench-rollouts
+bench-rollouts: bin/bench bin/agent-fleet ## Benchmark 100 concurrent rollouts to 1,000 simulated clusters (ARGS=-tenth)
+	@bin/bench rollouts $(ARGS)
+
 .PHONY: bench-failover
 bench-failover: bin/bench bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
 	@bin/bench failover $(ARGS)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,9 +20,7 @@ import (
 // runIdleAgents runs agents with real sessions and idle fake clusters, so that one machine can run thousands of agents.
 func runIdleAgents(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("agent-fleet resting", flag.ContinueOnError)
-	address := flags.String("address", "", "bridge address, as host:port")
-	pin := flags.String("pin", "", "CA pin of the bridges")
-	tokenFile := flags.String("token-file", "", "file that contains an enrollment token for the accounts fleet-*")
+	bridge := addBridgeFlags(flags)
 	count := flags.Int("agents", 1, "number of agents")
 	accounts := flags.Int("accounts", 1, "total number of accounts across all agents")
 	if err := flags.Parse(arguments); err != nil {
@@ -39,24 +36,10 @@ func runIdleAgents(ctx context.Context, arguments []string) error {
 		}
 		name := fmt.Sprintf("agent-%04d", i)
 		agents[i] = newFakeAssignments(served, log)
+		cfg := bridge.sessionConfig(name, log)
+		cfg.AssignmentHandler = agents[i]
 		var err error
-		agents[i].session, err = session.New(session.Config{
-			Address: *address,
-			Trust:   session.TLSTrust{CAPin: *pin},
-			EnrollmentToken: func() (string, error) {
-				text, err := os.ReadFile(*tokenFile)
-				return strings.TrimSpace(string(text)), err
-			},
-			Backoff: session.Backoff{
-				MaxReconnectDelay: 5 * time.Second, BaseDelay: time.Second, MaxDelay: 30 * time.Second, Multiplier: 2,
-				Jitter: 0.2,
-			},
-			AgentInfo: &linkv1.Agent{
-				Name: name, Instance: fmt.Sprintf("%s-%d", name, os.Getpid()), Version: "fleet", Zone: name,
-			},
-			AssignmentHandler: agents[i],
-			Log:               log,
-		}, served)
+		agents[i].session, err = session.New(cfg, served)
 		if err != nil {
 			return err
 		}

@@ -1,8 +1,9 @@
 // Command agent-fleet runs many agents in one process, so that benchmarks do not need one process per agent. It is not
 // part of a release.
 //
-//	agent-fleet FILE...         run one agent for each configuration file
-//	agent-fleet resting -help   run thousands of agents with idle fake clusters
+//	agent-fleet FILE...           run one agent for each configuration file
+//	agent-fleet resting -help     run thousands of agents with idle fake clusters
+//	agent-fleet simulated -help   run agents with simulated clusters whose Deployments can be updated
 package main
 
 import (
@@ -24,6 +25,8 @@ func main() {
 	runCommand, arguments := run, os.Args[1:]
 	if len(arguments) > 0 && arguments[0] == "resting" {
 		runCommand, arguments = runIdleAgents, arguments[1:]
+	} else if len(arguments) > 0 && arguments[0] == "simulated" {
+		runCommand, arguments = runSimulatedAgents, arguments[1:]
 	}
 	err := runCommand(ctx, arguments)
 	stop()

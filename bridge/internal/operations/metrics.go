@@ -11,9 +11,10 @@ import (
 
 // metrics holds the router's Prometheus metrics. The verb and outcome labels have a fixed set of values.
 type metrics struct {
-	operationDuration  *prometheus.HistogramVec
-	hopDuration        *prometheus.HistogramVec
-	finishedOperations *prometheus.CounterVec
+	operationDuration    *prometheus.HistogramVec
+	hopDuration          *prometheus.HistogramVec
+	finishedOperations   *prometheus.CounterVec
+	overloadedOperations prometheus.Counter
 }
 
 var durationBuckets = []float64{0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 15, 60, 600}
@@ -42,6 +43,12 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 		Name:      "operations_ended_total",
 		Help:      "Finished operations, by outcome.",
 	}, []string{"outcome"})
+	m.overloadedOperations = prometheus.NewCounter(prometheus.CounterOpts{
+		Namespace: "fairlead",
+		Subsystem: "bridge",
+		Name:      "operations_overloaded_total",
+		Help:      "Operations that were rejected because the bridge or an account had too many operations in progress.",
+	})
 	for _, outcome := range outcomeLabels() {
 		m.finishedOperations.WithLabelValues(outcome)
 	}
@@ -66,7 +73,7 @@ func newMetrics(registry prometheus.Registerer, r *Router) *metrics {
 			return float64(value())
 		})
 	}
-	registry.MustRegister(m.operationDuration, m.hopDuration, m.finishedOperations,
+	registry.MustRegister(m.operationDuration, m.hopDuration, m.finishedOperations, m.overloadedOperations,
 		gauge("operations_open", "Operations in progress (at most 4,096).", func() int {
 			return len(r.pendingCalls)
 		}),

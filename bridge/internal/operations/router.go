@@ -257,6 +257,9 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		}
 	})
 	if err != nil {
+		if !errors.Is(err, link.ErrDuplicate) {
+			r.metrics.overloadedOperations.Inc()
+		}
 		return nil, &overloadedError{err}
 	}
 	record.setDescription(op) // Parse op after submitting it, so that parsing does not delay the agent.

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/integration/cmd/bench/mainjob"
 	"github.com/fairlead/fairlead/integration/cmd/bench/operations"
 	"github.com/fairlead/fairlead/integration/cmd/bench/pipelines"
+	"github.com/fairlead/fairlead/integration/cmd/bench/rollouts"
 	"github.com/fairlead/fairlead/integration/cmd/bench/watchcheck"
 )
 
@@ -31,6 +32,7 @@ var benchmarks = []struct {
 	{"watchcheck", "the API server's cost of a watch check, beside a full list", watchcheck.Run},
 	{"accounts", "two thousand accounts: Clouddriver's start, one more, memory", accounts.Run},
 	{"groups", "one stage for two hundred clusters, beside a stage for each", groups.Run},
+	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
 	{"fleet", "two thousand agents with five thousand accounts at three bridges", fleet.Run},
 	{"failover", "three bridges and hundreds of agents when parts of them go away", failover.Run},
 }

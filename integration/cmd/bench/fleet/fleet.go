@@ -16,16 +16,12 @@ import (
 	"time"
 
 	_ "github.com/go-sql-driver/mysql" // the database
-	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/testenv"
 )
-
-// bridgeMemoryLimitMiB is the memory of the bridge container in the manifests in operator/.
-const bridgeMemoryLimitMiB = 640
 
 type bench struct {
 	figure.Report
@@ -72,7 +68,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		DiesWithParent: true,
 		Bridges:        3,
 		Network:        true,
-		MemoryLimits:   map[string]int{testenv.BridgeProgram: bridgeMemoryLimitMiB << 20},
+		MemoryLimits:   map[string]int{testenv.BridgeProgram: setup.BridgeMemoryLimitMiB << 20},
 		ConfigureAgent: func(config map[string]any) { // this agent only provides the connection settings
 			config["kubernetes"].(map[string]any)["accounts"] = []any{
 				map[string]any{"name": "none", "kubeconfigContents": unreachableKubeconfig},
@@ -105,21 +101,10 @@ func (b *bench) prepare(ctx context.Context) error {
 	if _, err := setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token")); err != nil {
 		return err
 	}
-	text, err := os.ReadFile(b.env.Agents[0].Config)
-	if err != nil {
+	var err error
+	if b.pin, err = setup.ReadCAPin(b.env); err != nil {
 		return err
 	}
-	var config struct {
-		Clouddriver struct {
-			TLS struct {
-				Pin string `yaml:"pin"`
-			} `yaml:"tls"`
-		} `yaml:"clouddriver"`
-	}
-	if err := yaml.Unmarshal(text, &config); err != nil {
-		return err
-	}
-	b.pin = config.Clouddriver.TLS.Pin
 	if err := b.env.Stop(ctx, "agent", 0, false); err != nil {
 		return err
 	}

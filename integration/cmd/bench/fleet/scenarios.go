@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
 )
@@ -47,7 +48,8 @@ func (b *bench) measureStartup(ctx context.Context) error {
 		maxPeak = max(maxPeak, peak)
 	}
 	b.Record(figure.Measurement{Description: "… peak memory of a bridge", Value: maxPeak, Unit: "MiB",
-		Target: fmt.Sprintf("≤ %d MiB", bridgeMemoryLimitMiB), Met: figure.AtMost(maxPeak, bridgeMemoryLimitMiB)})
+		Target: fmt.Sprintf("≤ %d MiB", setup.BridgeMemoryLimitMiB), Met: figure.AtMost(maxPeak,
+			setup.BridgeMemoryLimitMiB)})
 	return nil
 }
 

@@ -14,11 +14,15 @@ import (
 	"syscall"
 
 	"connectrpc.com/connect"
+	"go.yaml.in/yaml/v3"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
+
+// BridgeMemoryLimitMiB is the memory limit of the bridge container in the manifests in operator/.
+const BridgeMemoryLimitMiB = 640
 
 // Cleanups is a stack of cleanup functions. The zero value is ready to use.
 type Cleanups []func() error
@@ -69,6 +73,25 @@ func WriteFleetToken(ctx context.Context, env *testenv.Env, file string) (id str
 		return "", err
 	}
 	return token.Msg.GetId(), os.WriteFile(file, []byte(token.Msg.GetToken()), 0o600)
+}
+
+// ReadCAPin returns the pin with which agents verify the bridges of an environment.
+func ReadCAPin(env *testenv.Env) (string, error) {
+	text, err := os.ReadFile(env.Agents[0].Config)
+	if err != nil {
+		return "", err
+	}
+	var config struct {
+		Clouddriver struct {
+			TLS struct {
+				Pin string `yaml:"pin"`
+			} `yaml:"tls"`
+		} `yaml:"clouddriver"`
+	}
+	if err := yaml.Unmarshal(text, &config); err != nil {
+		return "", err
+	}
+	return config.Clouddriver.TLS.Pin, nil
 }
 
 // StartAgents starts the agent-fleet binary from the directory of the running executable, and appends its output to
