@@ -106,3 +106,30 @@ func mayBeSecret(resource any) bool {
 	items, isList := fields["items"].([]any)
 	return mayNameSecret(kind) || fields["items"] != nil && !isList || slices.ContainsFunc(items, mayBeSecret)
 }
+
+// HoldsSecret reports whether a decoded object is a Secret or embeds one, either as a nested object or as YAML or JSON
+// in a string.
+func HoldsSecret(object map[string]any) bool {
+	if kind := object["kind"]; kind == "Secret" || kind == "SecretList" {
+		return true
+	}
+	for _, value := range object {
+		if valueHoldsSecret(value) {
+			return true
+		}
+	}
+	return false
+}
+
+func valueHoldsSecret(value any) bool {
+	switch value := value.(type) {
+	case map[string]any:
+		return HoldsSecret(value)
+	case []any:
+		return slices.ContainsFunc(value, valueHoldsSecret)
+	case string:
+		// Remove backslashes, because JSON in a string of another JSON document has escaped quotes.
+		return strings.Contains(value, "Secret") && secretKindPattern.MatchString(strings.ReplaceAll(value, `\`, ""))
+	}
+	return false
+}

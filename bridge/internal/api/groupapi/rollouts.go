@@ -45,6 +45,7 @@ func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
+		Diff: s.Diff.ToProto(),
 	}
 	for _, m := range s.Members {
 		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed}

@@ -26,8 +26,8 @@ func groupShowCommand(o *cmdutil.Options) *cobra.Command {
 	show := &cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group's members and its rollouts, wave by wave",
-		Long: `Show a group's members, its recent rollouts, and the waves of each running rollout. If no rollout is
-running, the command shows the waves of the most recent rollout.
+		Long: `Show a group's members, its recent rollouts, and the waves and the diff of each running rollout. If
+no rollout is running, the command shows the most recent rollout.
 
 Within a wave, members with the same state and reason are combined into one row. Use -o wide for one
 row per member.`,
@@ -75,6 +75,7 @@ func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
 		for _, r := range runningOrLatestRollouts(history) {
 			fmt.Fprintln(w)
 			printRollout(o, w, r, now)
+			printRolloutDiff(w, r.GetDiff())
 		}
 		if id == "" {
 			fmt.Fprintln(w, "\nRecent rollouts:")
@@ -124,6 +125,15 @@ func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, breakerReason
 	}
 	if breakerReason != "" {
 		output.PrintRow(w, "PROBLEM", breakerReason)
+	}
+}
+
+func printRolloutDiff(w io.Writer, d *adminv1.Diff) {
+	if len(d.GetSummary()) > 0 {
+		fmt.Fprintln(w, "\nDiff:")
+	}
+	for _, line := range d.GetSummary() {
+		fmt.Fprintln(w, "  "+output.OneLine(line))
 	}
 }
 

@@ -117,6 +117,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
 		})
 	case rollout.Save:
+		d.publishDiff(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
 			signals, err := d.save(d.workCtx, a)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -15,17 +16,26 @@ import (
 // This file runs the DryRun action: it validates the plan of one member without changing the member.
 
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
-// objects.
+// objects and the member's diff.
 func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
-	p, detail := e.plans[member], e.memberDetail(member)
-	defer e.recordClaims(member, detail)
+	detail := e.memberDetail(member)
+	changes := &memberDiff{groups: e.groups, member: member, objects: map[string]*objectDiff{}}
+	result := e.dryRunPlan(ctx, member, detail, changes)
+	e.recordClaims(member, detail)
+	e.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
+	return result
+}
+
+func (e *execution) dryRunPlan(ctx context.Context, member string, detail *memberDetail,
+	changes *memberDiff) rollout.Result {
+	p := e.plans[member]
 	if p.planningFailed() {
 		return e.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
 	}
 	detail.PlanDigest = p.Digest
 	for i, step := range p.Steps {
 		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
-			if r, ok := e.recordBaseline(ctx, member, step, detail); !ok || detail.AppliedByEarlierAttempt {
+			if r, ok := e.recordBaseline(ctx, member, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
 				return r
 			}
 		}
@@ -38,12 +48,15 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 				a.isDisconnected())
 		}
 		e.recordDeletions(step, a.outcome.GetEffects())
-		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && step.Manifest != nil {
-			if expected, err := a.decodeObject(); err == nil {
-				t.Ref, t.ExpectedFingerprint = expected.Ref(), new(expected.Fingerprint())
-				detail.Objects[step.Ref.Key()] = t
-			}
+		var expected plan.Object
+		if step.Manifest != nil {
+			expected, _ = a.decodeObject() // A dry run whose failure was ignored has no output.
 		}
+		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
+			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(expected.Fingerprint())
+			detail.Objects[step.Ref.Key()] = t
+		}
+		changes.addStep(ctx, step, expected, a)
 	}
 	return rollout.Result{Code: rollout.Success}
 }
@@ -71,12 +84,13 @@ func needsBaseline(step plan.Step) bool {
 }
 
 func (e *execution) recordBaseline(ctx context.Context, member string, step plan.Step,
-	detail *memberDetail) (_ rollout.Result, ok bool) {
+	detail *memberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
 	live, a := e.groups.getObjectWithRetry(ctx, e.agentDeadline, member, step.Ref)
 	if !a.ok() {
 		return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
 			a.isDisconnected()), false
 	}
+	changes.setLive(step.Ref, live)
 	if hasVersionCollision(step, live) {
 		return e.stepFailure(member, step, versionCollisionProblem(step)), false
 	}
@@ -145,9 +159,16 @@ func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Ste
 		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
 		// the name only after validation and admission.
 		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
-			return successResult(member)
+			return inconclusiveResult(member)
 		}
 	}
+	return a
+}
+
+// inconclusiveResult returns a success for a step whose dry run failed without predicting a failure of the real change.
+func inconclusiveResult(member string) memberResult {
+	a := successResult(member)
+	a.inconclusive = true
 	return a
 }
 
@@ -170,14 +191,14 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	// Ignore two failures: the API server rejects every dry run that reaches an admission webhook with side effects,
 	// and the pod of a traffic patch may have terminated.
 	if strings.Contains(message, "does not support dry run") || step.IsTrafficPatch && a.isNotFound() {
-		return successResult(a.member)
+		return inconclusiveResult(a.member)
 	}
 	if definition, found := p.FindCRDStep(i); found {
 		t := detail.Objects[definition.Ref.Key()]
 		if t.FingerprintBefore == nil || t.ExpectedFingerprint == nil ||
 			t.FingerprintBefore.FullHash != t.ExpectedFingerprint.FullHash {
 			// The failure is not meaningful, because the plan first creates or updates the object's CRD.
-			return successResult(a.member)
+			return inconclusiveResult(a.member)
 		}
 	}
 	dependency, found := p.MissingDependency(i, message)
@@ -187,7 +208,7 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	case dependency.Ref.HasKind("namespace") && step.Manifest != nil:
 		return e.validateInDefaultNamespace(ctx, a.member, step)
 	}
-	return successResult(a.member)
+	return inconclusiveResult(a.member)
 }
 
 // validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
@@ -195,7 +216,7 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 func (e *execution) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
 	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.NestedObject("metadata"))
 	if metadata == nil {
-		return successResult(member)
+		return inconclusiveResult(member)
 	}
 	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
 	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
@@ -207,7 +228,7 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.errorMessage(nil), "denied") {
 		return a
 	}
-	return successResult(member)
+	return inconclusiveResult(member)
 }
 
 // recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes

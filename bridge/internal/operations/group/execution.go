@@ -44,6 +44,8 @@ type execution struct {
 	// olderRolloutsStopped is true once no older rollout of the same objects can still change members.
 	olderRolloutsStopped bool
 
+	diff rolloutDiff
+
 	mu     sync.Mutex
 	detail rolloutDetail
 	// outputs holds the command output of the first member that applied the change.

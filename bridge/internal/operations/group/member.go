@@ -54,6 +54,8 @@ type memberResult struct {
 	output  []byte
 	// truncated reports that the output did not fit into its buffer.
 	truncated bool
+	// inconclusive reports that the success stands for a dry run that had no result.
+	inconclusive bool
 }
 
 func successResult(member string) memberResult {

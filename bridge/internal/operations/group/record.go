@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
@@ -27,6 +28,8 @@ type rolloutSummary struct {
 	State *rollout.State `json:"rollout,omitempty"`
 	// ExcludedMembers are the members that were skipped because of an earlier stage of the pipeline.
 	ExcludedMembers []string `json:"excluded,omitempty"`
+	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
+	Diff *diff.Report `json:"diff,omitempty"`
 }
 
 // rolloutDetail is the JSON in the journal's "detail" column. It is encrypted, because it contains hashes of Secrets,

@@ -110,7 +110,9 @@ func (e *execution) updateJournalRow(ctx context.Context, state rollout.State) (
 
 // encodeJournalRow encodes state and e.detail into e.row.
 func (e *execution) encodeJournalRow(state rollout.State) error {
-	content, err := json.Marshal(newRolloutSummary(e.spec.Name, state, e.excludedMembers))
+	summary := newRolloutSummary(e.spec.Name, state, e.excludedMembers)
+	summary.Diff = e.diff.report
+	content, err := json.Marshal(summary)
 	if err != nil {
 		return err
 	}

@@ -250,6 +250,7 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 	}
 	e.journalRow, e.excludedMembers, e.inJournal = r.row, r.summary.ExcludedMembers, true
 	e.outputs, e.outputsSaved = outputs, outputs != nil
+	e.diff.report = r.summary.Diff
 	if e.onRecorded != nil {
 		e.onRecorded()
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -23,6 +24,8 @@ type RolloutStatus struct {
 	// Reason is why the rollout did not succeed, or what it waits for.
 	Reason  string
 	Members []rollout.Member
+	// Diff is the result of the preflight. It is nil if no dry run was started.
+	Diff *diff.Report
 }
 
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
@@ -54,7 +57,7 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 			ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
 			ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
 			UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
-			Members: r.state.Members,
+			Members: r.state.Members, Diff: r.summary.Diff,
 		})
 	}
 	return list, nil

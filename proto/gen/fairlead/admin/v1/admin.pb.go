@@ -7618,7 +7618,10 @@ type Rollout struct {
 	Waves  []*Rollout_Wave `protobuf:"bytes,11,rep,name=waves,proto3" json:"waves,omitempty"`
 	// The members that are in no wave: those that were skipped, and all members of a rollout that was rejected in
 	// preflight.
-	WithoutWave   []*Rollout_Member `protobuf:"bytes,12,rep,name=without_wave,json=withoutWave,proto3" json:"without_wave,omitempty"`
+	WithoutWave []*Rollout_Member `protobuf:"bytes,12,rep,name=without_wave,json=withoutWave,proto3" json:"without_wave,omitempty"`
+	// What the rollout changes, as its preflight found. Every role can read it, so it hides most values, including
+	// ConfigMap data and environment variables. Unset if no dry run was started.
+	Diff          *Diff `protobuf:"bytes,13,opt,name=diff,proto3" json:"diff,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7737,6 +7740,318 @@ func (x *Rollout) GetWithoutWave() []*Rollout_Member {
 	return nil
 }
 
+func (x *Rollout) GetDiff() *Diff {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+// Diff lists differences in many clusters. Clusters with the same differences share an entry. It never has the values
+// of Secrets.
+type Diff struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of accounts, including those that were not compared.
+	AccountCount uint32 `protobuf:"varint,1,opt,name=account_count,json=accountCount,proto3" json:"account_count,omitempty"`
+	// The resources that differ, followed by those that are unchanged in all clusters.
+	Resources []*Diff_Resource `protobuf:"bytes,2,rep,name=resources,proto3" json:"resources,omitempty"`
+	// The number of resources that did not fit.
+	OmittedResources uint32 `protobuf:"varint,3,opt,name=omitted_resources,json=omittedResources,proto3" json:"omitted_resources,omitempty"`
+	// The accounts that have no results. The note of each variant is the reason.
+	NotCompared []*Diff_Variant `protobuf:"bytes,4,rep,name=not_compared,json=notCompared,proto3" json:"not_compared,omitempty"`
+	// A resource differs in at least one cluster.
+	HasChanges bool `protobuf:"varint,5,opt,name=has_changes,json=hasChanges,proto3" json:"has_changes,omitempty"`
+	// The result for at least one account or resource is unknown.
+	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The diff as lines of plain text, as in the task log.
+	Summary       []string `protobuf:"bytes,7,rep,name=summary,proto3" json:"summary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diff) Reset() {
+	*x = Diff{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diff) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diff) ProtoMessage() {}
+
+func (x *Diff) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diff.ProtoReflect.Descriptor instead.
+func (*Diff) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *Diff) GetAccountCount() uint32 {
+	if x != nil {
+		return x.AccountCount
+	}
+	return 0
+}
+
+func (x *Diff) GetResources() []*Diff_Resource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *Diff) GetOmittedResources() uint32 {
+	if x != nil {
+		return x.OmittedResources
+	}
+	return 0
+}
+
+func (x *Diff) GetNotCompared() []*Diff_Variant {
+	if x != nil {
+		return x.NotCompared
+	}
+	return nil
+}
+
+func (x *Diff) GetHasChanges() bool {
+	if x != nil {
+		return x.HasChanges
+	}
+	return false
+}
+
+func (x *Diff) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *Diff) GetSummary() []string {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
+}
+
+type DiffManifestsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An account or a group.
+	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// YAML or JSON with one or more documents.
+	Manifests []byte `protobuf:"bytes,2,opt,name=manifests,proto3" json:"manifests,omitempty"`
+	// The namespace for manifests that have none.
+	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffManifestsRequest) Reset() {
+	*x = DiffManifestsRequest{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffManifestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffManifestsRequest) ProtoMessage() {}
+
+func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
+func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+}
+
+func (x *DiffManifestsRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *DiffManifestsRequest) GetManifests() []byte {
+	if x != nil {
+		return x.Manifests
+	}
+	return nil
+}
+
+func (x *DiffManifestsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+type DiffManifestsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Diff          *Diff                  `protobuf:"bytes,1,opt,name=diff,proto3" json:"diff,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffManifestsResponse) Reset() {
+	*x = DiffManifestsResponse{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffManifestsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffManifestsResponse) ProtoMessage() {}
+
+func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
+func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *DiffManifestsResponse) GetDiff() *Diff {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+type GetGroupDriftRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The members to check. Empty for all members.
+	Accounts      []string `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetGroupDriftRequest) Reset() {
+	*x = GetGroupDriftRequest{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetGroupDriftRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetGroupDriftRequest) ProtoMessage() {}
+
+func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
+func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *GetGroupDriftRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GetGroupDriftRequest) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+type GetGroupDriftResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Diff          *Diff                  `protobuf:"bytes,1,opt,name=diff,proto3" json:"diff,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetGroupDriftResponse) Reset() {
+	*x = GetGroupDriftResponse{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetGroupDriftResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetGroupDriftResponse) ProtoMessage() {}
+
+func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
+func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *GetGroupDriftResponse) GetDiff() *Diff {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
 type AbortRolloutsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -7748,7 +8063,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7760,7 +8075,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7773,7 +8088,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -7800,7 +8115,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7812,7 +8127,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7825,7 +8140,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -7843,7 +8158,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7855,7 +8170,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7868,7 +8183,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 type ReleaseGroupsResponse struct {
@@ -7879,7 +8194,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7891,7 +8206,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7904,7 +8219,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 type Group struct {
@@ -7927,7 +8242,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7939,7 +8254,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7952,7 +8267,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Group) GetName() string {
@@ -8018,7 +8333,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8030,7 +8345,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8085,7 +8400,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8412,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8456,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8153,7 +8468,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8199,7 +8514,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8526,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8564,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8261,7 +8576,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8305,6 +8620,282 @@ func (x *Rollout_Member) GetChanged() bool {
 	return false
 }
 
+type Diff_Resource struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Empty for several resources, such as those that a label selector matches.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The different results, starting with the most common one. Each account is in at most one variant.
+	Variants      []*Diff_Variant `protobuf:"bytes,4,rep,name=variants,proto3" json:"variants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diff_Resource) Reset() {
+	*x = Diff_Resource{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diff_Resource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diff_Resource) ProtoMessage() {}
+
+func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
+func (*Diff_Resource) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116, 0}
+}
+
+func (x *Diff_Resource) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Diff_Resource) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Diff_Resource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Diff_Resource) GetVariants() []*Diff_Variant {
+	if x != nil {
+		return x.Variants
+	}
+	return nil
+}
+
+type Diff_Variant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of unchanged, created, updated, recreated, restarted, deleted, missing (only for drift), unknown, and other
+	// (the variants that did not fit).
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// Explains an unknown result, or a result that does not come from a dry run.
+	Note         string `protobuf:"bytes,2,opt,name=note,proto3" json:"note,omitempty"`
+	AccountCount uint32 `protobuf:"varint,3,opt,name=account_count,json=accountCount,proto3" json:"account_count,omitempty"`
+	// The first accounts, in alphabetical order.
+	Accounts []string       `protobuf:"bytes,4,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	Changes  []*Diff_Change `protobuf:"bytes,5,rep,name=changes,proto3" json:"changes,omitempty"`
+	// The number of changes that did not fit.
+	OmittedChanges uint32 `protobuf:"varint,6,opt,name=omitted_changes,json=omittedChanges,proto3" json:"omitted_changes,omitempty"`
+	// The clusters also have all changes of the resource's first variant, which the changes field does not repeat.
+	Also          bool `protobuf:"varint,7,opt,name=also,proto3" json:"also,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diff_Variant) Reset() {
+	*x = Diff_Variant{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diff_Variant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diff_Variant) ProtoMessage() {}
+
+func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
+func (*Diff_Variant) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116, 1}
+}
+
+func (x *Diff_Variant) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *Diff_Variant) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+func (x *Diff_Variant) GetAccountCount() uint32 {
+	if x != nil {
+		return x.AccountCount
+	}
+	return 0
+}
+
+func (x *Diff_Variant) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *Diff_Variant) GetChanges() []*Diff_Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *Diff_Variant) GetOmittedChanges() uint32 {
+	if x != nil {
+		return x.OmittedChanges
+	}
+	return 0
+}
+
+func (x *Diff_Variant) GetAlso() bool {
+	if x != nil {
+		return x.Also
+	}
+	return false
+}
+
+type Diff_Change struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as "spec.template.spec.containers[app].image".
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The short form of the path, such as "image".
+	Field string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
+	// One of changed, added, removed, reordered.
+	Type string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	// The values, formatted for display. Long values are excerpts. For drift, before is the deployed value and after is
+	// the live value.
+	Before string `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
+	After  string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// The values are confidential, so before and after are empty.
+	Hidden bool `protobuf:"varint,6,opt,name=hidden,proto3" json:"hidden,omitempty"`
+	// If set, the values differ between the variant's clusters, and before and after are the values in this account.
+	ExampleAccount string `protobuf:"bytes,7,opt,name=example_account,json=exampleAccount,proto3" json:"example_account,omitempty"`
+	// For drift, the field manager that set the live value, if it is known.
+	Manager       string `protobuf:"bytes,8,opt,name=manager,proto3" json:"manager,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diff_Change) Reset() {
+	*x = Diff_Change{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diff_Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diff_Change) ProtoMessage() {}
+
+func (x *Diff_Change) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
+func (*Diff_Change) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116, 2}
+}
+
+func (x *Diff_Change) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
+	}
+	return false
+}
+
+func (x *Diff_Change) GetExampleAccount() string {
+	if x != nil {
+		return x.ExampleAccount
+	}
+	return ""
+}
+
+func (x *Diff_Change) GetManager() string {
+	if x != nil {
+		return x.Manager
+	}
+	return ""
+}
+
 type Group_Last struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "apply" and "shop/Deployment storefront-web".
@@ -8322,7 +8913,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8334,7 +8925,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8347,7 +8938,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -8401,7 +8992,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8413,7 +9004,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8426,7 +9017,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -9021,7 +9612,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"N\n" +
 	"\x14ListRolloutsResponse\x126\n" +
-	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\xd5\x04\n" +
+	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\x82\x05\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -9035,14 +9626,59 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x125\n" +
 	"\x05waves\x18\v \x03(\v2\x1f.fairlead.admin.v1.Rollout.WaveR\x05waves\x12D\n" +
-	"\fwithout_wave\x18\f \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\vwithoutWave\x1aC\n" +
+	"\fwithout_wave\x18\f \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\vwithoutWave\x12+\n" +
+	"\x04diff\x18\r \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\x1aC\n" +
 	"\x04Wave\x12;\n" +
 	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x1aj\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
-	"\achanged\x18\x04 \x01(\bR\achanged\"<\n" +
+	"\achanged\x18\x04 \x01(\bR\achanged\"\x89\a\n" +
+	"\x04Diff\x12#\n" +
+	"\raccount_count\x18\x01 \x01(\rR\faccountCount\x12>\n" +
+	"\tresources\x18\x02 \x03(\v2 .fairlead.admin.v1.Diff.ResourceR\tresources\x12+\n" +
+	"\x11omitted_resources\x18\x03 \x01(\rR\x10omittedResources\x12B\n" +
+	"\fnot_compared\x18\x04 \x03(\v2\x1f.fairlead.admin.v1.Diff.VariantR\vnotCompared\x12\x1f\n" +
+	"\vhas_changes\x18\x05 \x01(\bR\n" +
+	"hasChanges\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x06 \x01(\bR\n" +
+	"incomplete\x12\x18\n" +
+	"\asummary\x18\a \x03(\tR\asummary\x1a\x8d\x01\n" +
+	"\bResource\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12;\n" +
+	"\bvariants\x18\x04 \x03(\v2\x1f.fairlead.admin.v1.Diff.VariantR\bvariants\x1a\xed\x01\n" +
+	"\aVariant\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
+	"\x04note\x18\x02 \x01(\tR\x04note\x12#\n" +
+	"\raccount_count\x18\x03 \x01(\rR\faccountCount\x12\x1a\n" +
+	"\baccounts\x18\x04 \x03(\tR\baccounts\x128\n" +
+	"\achanges\x18\x05 \x03(\v2\x1e.fairlead.admin.v1.Diff.ChangeR\achanges\x12'\n" +
+	"\x0fomitted_changes\x18\x06 \x01(\rR\x0eomittedChanges\x12\x12\n" +
+	"\x04also\x18\a \x01(\bR\x04also\x1a\xcf\x01\n" +
+	"\x06Change\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05field\x18\x02 \x01(\tR\x05field\x12\x12\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12\x16\n" +
+	"\x06before\x18\x04 \x01(\tR\x06before\x12\x14\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\x12\x16\n" +
+	"\x06hidden\x18\x06 \x01(\bR\x06hidden\x12'\n" +
+	"\x0fexample_account\x18\a \x01(\tR\x0eexampleAccount\x12\x18\n" +
+	"\amanager\x18\b \x01(\tR\amanager\"l\n" +
+	"\x14DiffManifestsRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
+	"\tmanifests\x18\x02 \x01(\fR\tmanifests\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"D\n" +
+	"\x15DiffManifestsResponse\x12+\n" +
+	"\x04diff\x18\x01 \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\"H\n" +
+	"\x14GetGroupDriftRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\baccounts\x18\x02 \x03(\tR\baccounts\"D\n" +
+	"\x15GetGroupDriftResponse\x12+\n" +
+	"\x04diff\x18\x01 \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\"<\n" +
 	"\x14AbortRolloutsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\")\n" +
@@ -9138,7 +9774,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 143)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*GetStatusRequest)(nil),               // 1: fairlead.admin.v1.GetStatusRequest
@@ -9257,82 +9893,90 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*ListRolloutsRequest)(nil),            // 114: fairlead.admin.v1.ListRolloutsRequest
 	(*ListRolloutsResponse)(nil),           // 115: fairlead.admin.v1.ListRolloutsResponse
 	(*Rollout)(nil),                        // 116: fairlead.admin.v1.Rollout
-	(*AbortRolloutsRequest)(nil),           // 117: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 118: fairlead.admin.v1.AbortRolloutsResponse
-	(*ReleaseGroupsRequest)(nil),           // 119: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 120: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 121: fairlead.admin.v1.Group
-	nil,                                    // 122: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 123: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 124: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 125: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 126: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 127: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 128: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*SyncGroupResponse_Account)(nil),      // 129: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 130: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 131: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 132: fairlead.admin.v1.Rollout.Member
-	(*Group_Last)(nil),                     // 133: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 134: fairlead.admin.v1.Group.Wave
-	nil,                                    // 135: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 136: google.protobuf.Timestamp
+	(*Diff)(nil),                           // 117: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 118: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 119: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 120: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 121: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 122: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 123: fairlead.admin.v1.AbortRolloutsResponse
+	(*ReleaseGroupsRequest)(nil),           // 124: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 125: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 126: fairlead.admin.v1.Group
+	nil,                                    // 127: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 128: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 129: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 130: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 131: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 132: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 133: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*SyncGroupResponse_Account)(nil),      // 134: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 135: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 136: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 137: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 138: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 139: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 140: fairlead.admin.v1.Diff.Change
+	(*Group_Last)(nil),                     // 141: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 142: fairlead.admin.v1.Group.Wave
+	nil,                                    // 143: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 144: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	136, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	144, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	4,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	3,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	136, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	136, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	144, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	144, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	7,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	136, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	144, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	10,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	136, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	136, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	144, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	144, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	14,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
 	97,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	122, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	136, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	127, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	144, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	11,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	10,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	14,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	136, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	144, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	14,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	136, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	144, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	19,  // 20: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	32,  // 21: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
 	11,  // 22: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	37,  // 23: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	136, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	136, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	136, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	144, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	144, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	144, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
 	44,  // 27: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	136, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	144, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
 	49,  // 29: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	123, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	136, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	128, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	144, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
 	52,  // 32: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	136, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	136, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	136, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	136, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	136, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	144, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	144, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	144, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	144, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	144, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
 	55,  // 38: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	136, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	124, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	144, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	129, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
 	63,  // 41: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
 	62,  // 42: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	136, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	125, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	126, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	136, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	136, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	144, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	130, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	131, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	144, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	144, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
 	66,  // 48: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	63,  // 49: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
 	66,  // 50: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	72,  // 51: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	127, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	128, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	132, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	133, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
 	71,  // 54: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
 	75,  // 55: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
 	14,  // 56: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
@@ -9341,131 +9985,138 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	79,  // 59: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	79,  // 60: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	84,  // 61: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	136, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	144, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
 	85,  // 63: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	136, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	144, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
 	88,  // 65: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	136, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	144, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
 	91,  // 67: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
 	94,  // 68: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	136, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	136, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	144, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	144, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
 	97,  // 71: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	136, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	136, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	136, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	121, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	129, // 76: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	144, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	144, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	144, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	126, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	134, // 76: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
 	116, // 77: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	136, // 78: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	136, // 79: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	131, // 80: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	132, // 81: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	134, // 82: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	136, // 83: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	133, // 84: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	0,   // 85: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	130, // 86: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	132, // 87: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	136, // 88: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	135, // 89: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	1,   // 90: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	8,   // 91: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	12,  // 92: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	5,   // 93: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	24,  // 94: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	26,  // 95: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	22,  // 96: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	28,  // 97: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	30,  // 98: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	33,  // 99: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	35,  // 100: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	38,  // 101: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	40,  // 102: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	42,  // 103: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	45,  // 104: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	47,  // 105: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	50,  // 106: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	53,  // 107: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	60,  // 108: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	64,  // 109: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	67,  // 110: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	73,  // 111: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	77,  // 112: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	80,  // 113: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	82,  // 114: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	69,  // 115: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	56,  // 116: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	58,  // 117: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	15,  // 118: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	17,  // 119: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	20,  // 120: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	86,  // 121: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	89,  // 122: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	92,  // 123: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	95,  // 124: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	98,  // 125: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	100, // 126: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	102, // 127: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	104, // 128: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	106, // 129: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	119, // 130: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	108, // 131: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	110, // 132: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	112, // 133: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	114, // 134: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	117, // 135: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	2,   // 136: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	9,   // 137: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	13,  // 138: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	6,   // 139: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	25,  // 140: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	27,  // 141: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	23,  // 142: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	29,  // 143: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	31,  // 144: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	34,  // 145: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	36,  // 146: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	39,  // 147: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	41,  // 148: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	43,  // 149: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	46,  // 150: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	48,  // 151: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	51,  // 152: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	54,  // 153: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	61,  // 154: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	65,  // 155: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	68,  // 156: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	74,  // 157: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	78,  // 158: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	81,  // 159: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	83,  // 160: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	70,  // 161: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	57,  // 162: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	59,  // 163: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	16,  // 164: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	18,  // 165: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	21,  // 166: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	87,  // 167: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	90,  // 168: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	93,  // 169: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	96,  // 170: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	99,  // 171: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	101, // 172: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	103, // 173: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	105, // 174: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	107, // 175: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	120, // 176: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	109, // 177: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	111, // 178: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	113, // 179: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	115, // 180: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	118, // 181: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	136, // [136:182] is the sub-list for method output_type
-	90,  // [90:136] is the sub-list for method input_type
-	90,  // [90:90] is the sub-list for extension type_name
-	90,  // [90:90] is the sub-list for extension extendee
-	0,   // [0:90] is the sub-list for field type_name
+	144, // 78: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	144, // 79: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	136, // 80: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	137, // 81: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	117, // 82: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	138, // 83: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	139, // 84: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	117, // 85: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	117, // 86: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	142, // 87: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	144, // 88: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	141, // 89: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	0,   // 90: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	135, // 91: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	137, // 92: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	139, // 93: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	140, // 94: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	144, // 95: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	143, // 96: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	1,   // 97: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	8,   // 98: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	12,  // 99: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	5,   // 100: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	24,  // 101: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	26,  // 102: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	22,  // 103: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	28,  // 104: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	30,  // 105: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	33,  // 106: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	35,  // 107: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	38,  // 108: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	40,  // 109: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	42,  // 110: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	45,  // 111: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	47,  // 112: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	50,  // 113: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	53,  // 114: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	60,  // 115: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	64,  // 116: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	67,  // 117: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	73,  // 118: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	77,  // 119: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	80,  // 120: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	82,  // 121: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	69,  // 122: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	56,  // 123: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	58,  // 124: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	15,  // 125: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	17,  // 126: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	20,  // 127: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	86,  // 128: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	89,  // 129: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	92,  // 130: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	95,  // 131: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	98,  // 132: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	100, // 133: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	102, // 134: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	104, // 135: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	106, // 136: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	124, // 137: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	108, // 138: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	110, // 139: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	112, // 140: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	114, // 141: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	122, // 142: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	2,   // 143: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	9,   // 144: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	13,  // 145: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	6,   // 146: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	25,  // 147: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	27,  // 148: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	23,  // 149: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	29,  // 150: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	31,  // 151: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	34,  // 152: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	36,  // 153: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	39,  // 154: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	41,  // 155: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	43,  // 156: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	46,  // 157: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	48,  // 158: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	51,  // 159: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	54,  // 160: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	61,  // 161: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	65,  // 162: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	68,  // 163: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	74,  // 164: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	78,  // 165: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	81,  // 166: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	83,  // 167: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	70,  // 168: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	57,  // 169: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	59,  // 170: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	16,  // 171: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	18,  // 172: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	21,  // 173: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	87,  // 174: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	90,  // 175: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	93,  // 176: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	96,  // 177: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	99,  // 178: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	101, // 179: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	103, // 180: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	105, // 181: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	107, // 182: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	125, // 183: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	109, // 184: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	111, // 185: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	113, // 186: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	115, // 187: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	123, // 188: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	143, // [143:189] is the sub-list for method output_type
+	97,  // [97:143] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -9484,7 +10135,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   135,
+			NumMessages:   143,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,14 @@
+// Package diff compares Kubernetes objects, and folds the results of many clusters into one short report. The package
+// does no I/O.
+//
+// Compare (compare.go) finds the fields in which two objects differ. Comparison.Changes (describe.go) turns those
+// fields into text for an Audience (visibility.go). A Collector (fold.go) merges the clusters that have the same
+// changes into a Report (report.go), which format.go prints and api.go converts for the admin API.
+//
+// Invariants:
+//   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from
+//     such a value. Values are removed before folding, so a report does not show which clusters have equal Secrets.
+//   - A Change for the Public audience holds only the values of the fields in an allow list.
+//   - The text of a Change is one line without control characters.
+//   - A Report is bounded. Its HasChanges and Incomplete fields also cover the parts that it omits.
+package diff
