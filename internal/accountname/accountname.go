@@ -51,7 +51,20 @@ func Fold(name string) string {
 }
 
 // Conflict reports whether Spinnaker would treat two names as the same account.
-func Conflict(a, b string) bool { return a == b || Fold(a) == Fold(b) }
+func Conflict(a, b string) bool {
+	// Avoid Fold for typical names. It is slow, and each group is compared with every account.
+	if isPlain(a) && isPlain(b) {
+		return strings.EqualFold(a, b)
+	}
+	return a == b || Fold(a) == Fold(b)
+}
+
+// isPlain reports whether a name has only ASCII letters, digits and hyphens.
+func isPlain(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-'
+	})
+}
 
 func validate(value, problem string) error {
 	switch {

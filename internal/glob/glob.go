@@ -33,21 +33,19 @@ func MatchAny(patterns []string, name string) bool {
 
 // Match reports whether name matches pattern.
 func Match(pattern, name string) bool {
-	parts := strings.Split(pattern, "*")
-	if len(parts) == 1 {
-		return pattern == name
+	prefix, pattern, hasWildcard := strings.Cut(pattern, "*")
+	name, hasPrefix := strings.CutPrefix(name, prefix)
+	if !hasWildcard || !hasPrefix {
+		return hasPrefix && name == ""
 	}
-	first, last := parts[0], parts[len(parts)-1]
-	if len(name) < len(first)+len(last) || !strings.HasPrefix(name, first) || !strings.HasSuffix(name, last) {
-		return false
-	}
-	name = name[len(first) : len(name)-len(last)]
-	for _, part := range parts[1 : len(parts)-1] {
-		i := strings.Index(name, part)
-		if i < 0 {
+	for {
+		var part string
+		if part, pattern, hasWildcard = strings.Cut(pattern, "*"); !hasWildcard {
+			return strings.HasSuffix(name, part)
+		}
+		var found bool
+		if _, name, found = strings.Cut(name, part); !found {
 			return false
 		}
-		name = name[i+len(part):]
 	}
-	return true
 }

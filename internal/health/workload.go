@@ -2,6 +2,7 @@ package health
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -80,6 +81,15 @@ type containerStatus struct {
 // decodeWorkload converts an object to a workload by encoding it as JSON and decoding the result. That round trip
 // accepts every Go number type and rejects fields of a wrong type.
 func decodeWorkload(object map[string]any) (*workload, error) {
+	// Omit the large fields that no check reads. They would take most of the time.
+	object = maps.Clone(object)
+	for parent, field := range map[string]string{"metadata": "annotations", "spec": "template"} {
+		if fields, isObject := object[parent].(map[string]any); isObject {
+			fields = maps.Clone(fields)
+			delete(fields, field)
+			object[parent] = fields
+		}
+	}
 	data, err := json.Marshal(object)
 	if err != nil {
 		return nil, err

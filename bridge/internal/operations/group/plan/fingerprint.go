@@ -82,8 +82,8 @@ func withoutReplicas(spec Object) Object {
 }
 
 func hashJSON(value any) string {
-	content, _ := json.Marshal(value) // Marshal cannot fail on decoded JSON, and it sorts map keys.
-	sum := sha256.Sum256(content)
+	const typicalBytes = 4096
+	sum := sha256.Sum256(appendJSON(make([]byte, 0, typicalBytes), value))
 	return hex.EncodeToString(sum[:12])
 }
 

@@ -31,6 +31,9 @@ type Object map[string]any
 
 // Decode decodes one JSON object.
 func Decode(content []byte) (Object, error) {
+	if o := decodeFast(content); o != nil {
+		return o, nil
+	}
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.UseNumber()
 	var o Object

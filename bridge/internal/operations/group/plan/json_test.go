@@ -1,0 +1,53 @@
+package plan
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+const jsonSample = `{"kind":"Deployment", "n":[0,-1,2.50,1e3,true,false,null,[],{}],` + "\n\t" +
+	`"metadata":{"annotations":{"a":"{\"b\":1}\n","c\\n":"\\\"\u00e9\/<&>","d":"é\ud800"}},"n2":{"k":1,"k":2}}`
+
+// compareWithStandardLibrary fails unless decodeFast and appendJSON agree with encoding/json. It reports whether
+// decodeFast accepted the input.
+func compareWithStandardLibrary(t *testing.T, content []byte) bool {
+	t.Helper()
+	got := decodeFast(content)
+	if got == nil {
+		return false
+	}
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.UseNumber()
+	var want Object
+	if err := decoder.Decode(&want); err != nil || !reflect.DeepEqual(got, want) {
+		t.Fatalf("%q: decoded %v, want %v (%v)", content, got, want, err)
+	}
+	value := []any{got, Object(nil), []any(nil), got.Labels()}
+	if marshaled, err := json.Marshal(value); err != nil || !bytes.Equal(appendJSON(nil, value), marshaled) {
+		t.Fatalf("%q: encoded %s, want %s (%v)", content, appendJSON(nil, value), marshaled, err)
+	}
+	return true
+}
+
+func TestFastJSON_AgreesWithStandardLibraryAfterEveryEdit(t *testing.T) {
+	if !compareWithStandardLibrary(t, []byte(jsonSample)) {
+		t.Fatal("the sample was not decoded")
+	}
+	for i := range len(jsonSample) {
+		compareWithStandardLibrary(t, []byte(jsonSample[:i]))
+		for _, text := range append(strings.Split(`{}[]",:\ 0-.enu<`, ""), "", "\x00", "\x7f", "\xff", "\n") {
+			compareWithStandardLibrary(t, []byte(jsonSample[:i]+text+jsonSample[i:]))
+			compareWithStandardLibrary(t, []byte(jsonSample[:i]+text+jsonSample[i+1:]))
+		}
+	}
+}
+
+func TestDecode_AcceptsDeepObject(t *testing.T) {
+	const depth = 2 * maxFastDepth
+	if _, err := Decode([]byte(strings.Repeat(`{"a":`, depth) + "1" + strings.Repeat("}", depth))); err != nil {
+		t.Error(err)
+	}
+}
