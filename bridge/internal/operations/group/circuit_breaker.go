@@ -19,6 +19,8 @@ const (
 	// breakerPollInterval is how often the failing accounts are counted. Before a wave starts, they are counted again
 	// if the last count is older than failureCountTTL.
 	breakerPollInterval, failureCountTTL = 10 * time.Second, time.Second
+	// failureCountTTLFactor is the age that a count may reach, as a multiple of the time that its query took.
+	failureCountTTLFactor = 20
 )
 
 // CircuitBreakerStore counts the accounts whose latest change failed. It is implemented by store.Store.
@@ -36,7 +38,12 @@ type CircuitBreaker struct {
 	maxFailurePercent func() int
 	log               *slog.Logger
 
-	mu                                       sync.Mutex
+	// refreshSlot lets only one refresh run at a time, so that many rollouts share one query.
+	refreshSlot chan struct{}
+
+	mu sync.Mutex
+	// queryDuration is how long the last count took.
+	queryDuration                            time.Duration
 	refreshedAt                              time.Time
 	changedAccountCount, failingAccountCount int
 	isOpen                                   bool
@@ -45,7 +52,8 @@ type CircuitBreaker struct {
 // NewCircuitBreaker returns a closed breaker. Call Run to keep it up to date.
 func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, metrics prometheus.Registerer,
 	log *slog.Logger) *CircuitBreaker {
-	b := &CircuitBreaker{store: store, maxFailurePercent: maxFailurePercent, log: log}
+	b := &CircuitBreaker{store: store, maxFailurePercent: maxFailurePercent, log: log,
+		refreshSlot: make(chan struct{}, 1)}
 	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",
@@ -99,10 +107,23 @@ func (b *CircuitBreaker) Reset(ctx context.Context, actor string) error {
 	return nil
 }
 
-// refresh reloads the failure counts if they are older than maxAge.
+// refresh reloads the failure counts if they are older than maxAge. If maxAge is not zero, the counts of a slow query
+// are kept for longer, because the query reads the recent history and is slowest when the bridge is busy.
 func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, breakerPollInterval/2)
+	defer cancel()
+	select {
+	case b.refreshSlot <- struct{}{}:
+		defer func() { <-b.refreshSlot }()
+	case <-ctx.Done():
+		return
+	}
+	start := time.Now()
 	maxPercent := b.maxFailurePercent()
 	b.mu.Lock()
+	if maxAge > 0 {
+		maxAge = max(maxAge, min(failureCountTTLFactor*b.queryDuration, breakerPollInterval/2))
+	}
 	recent := time.Since(b.refreshedAt) < maxAge
 	b.mu.Unlock()
 	if recent {
@@ -110,15 +131,14 @@ func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
 	}
 	changed, failing := 0, 0
 	if maxPercent > 0 {
-		queryCtx, cancel := context.WithTimeout(ctx, breakerPollInterval/2)
-		defer cancel()
 		var err error
-		if changed, failing, err = b.store.CountFailingAccounts(queryCtx, failureWindow); err != nil {
+		if changed, failing, err = b.store.CountFailingAccounts(ctx, failureWindow); err != nil {
 			return
 		}
 	}
 	b.mu.Lock()
 	wasOpen := b.isOpen
+	b.queryDuration = time.Since(start)
 	b.refreshedAt, b.changedAccountCount, b.failingAccountCount = time.Now(), changed, failing
 	b.isOpen = failing >= minFailingAccounts && failing*100 > changed*maxPercent
 	isOpen := b.isOpen
