@@ -23,6 +23,7 @@ func (b *Bridge) newGroups() *group.Groups {
 		Runner:         b.countingRunner,
 		Specs:          b.groupRegistry.Specs,
 		Breaker:        b.circuitBreaker,
+		Cache:          groupCache{Writer: b.cache, registry: b.accountRegistry},
 		Journal:        b.store,
 		DesiredState:   b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,

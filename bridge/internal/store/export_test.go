@@ -80,6 +80,8 @@ func PlanCases() []PlanCase {
 		switch s.name {
 		case lockFencesStmt.name:
 			p.Args = []any{"account-3", "account-7"}
+		case rowBodiesStmt.name:
+			p.Args = []any{"id-7-1", "id-7-2"}
 		case existingRowsStmt.name:
 			p.Args = []any{agent, agent, "id-7-1", "id-7-2"}
 		case lockRowsStmt.name, deleteRowsStmt.name:

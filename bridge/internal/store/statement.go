@@ -60,6 +60,10 @@ var (
 		indexName: "PRIMARY",
 		text:      `SELECT id FROM {table} FORCE INDEX (PRIMARY) WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY) AND id IN ({list})`,
 	}
+	rowBodiesStmt = statement{
+		name: "bodies of rows", indexName: "PRIMARY",
+		text: `SELECT id, agent, body FROM {table} FORCE INDEX (PRIMARY) WHERE id IN ({list})`,
+	}
 	existingLinksStmt = statement{
 		name: "present links", indexName: "PRIMARY", usesCoveringIndex: true,
 		text: `SELECT uuid FROM {table} FORCE INDEX (PRIMARY) WHERE uuid IN ({list})`,
@@ -159,7 +163,7 @@ var (
 	planCheckedStatements = []statement{lockFencesStmt, existingRowsStmt, existingLinksStmt, lockRowsStmt,
 		deleteRowsStmt, deleteLinksStmt, rowDigestsStmt, linkDigestsStmt, rowEntriesStmt, linkEntriesStmt,
 		accountRowsStmt, accountLinksStmt, otherAgentRowsStmt, otherAgentLinksStmt, listAgentsStmt, listRelAgentsStmt,
-		linkTypesStmt, accountRevisionsStmt}
+		linkTypesStmt, accountRevisionsStmt, rowBodiesStmt}
 )
 
 // exactKeyMatchCondition is the SQL condition that an upsert's key equals the existing row's key byte for byte.

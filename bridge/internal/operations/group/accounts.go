@@ -26,6 +26,7 @@ type Groups struct {
 
 	checker   *healthcheck.Checker
 	metrics   *metrics
+	capacity  *capacity
 	startedAt time.Time
 	// bufferedBytes is the total size of the member responses that are held in memory until they are merged.
 	bufferedBytes atomic.Int64
@@ -50,6 +51,8 @@ type Options struct {
 	DescribeFreeze func(name string) string
 	Journal        Journal
 	DesiredState   DesiredStateStore
+	// Cache lets status reads skip the members that are known to be healthy. It may be nil.
+	Cache Cache
 	// Encrypter encrypts the secret parts of the journal and the desired state.
 	Encrypter Encrypter
 	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
@@ -69,7 +72,8 @@ type Options struct {
 func New(opts Options) *Groups {
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Runner, Policy: opts.HealthPolicy,
 		MaxOperations: opts.MaxOperations, Metrics: opts.Metrics})
-	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics), startedAt: time.Now()}
+	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics),
+		capacity: newCapacity(opts.Metrics), startedAt: time.Now()}
 }
 
 // List implements call.Accounts.
@@ -165,9 +169,10 @@ func (g *Groups) BlockNewAccounts(ctx context.Context, held func(deleting []call
 func (g *Groups) Changed() <-chan struct{} { return g.Accounts.Changed() }
 
 func (g *Groups) findSpec(name string) *groupspec.Spec {
-	for _, r := range g.Specs() {
-		if r.Name == name {
-			return &r
+	specs := g.Specs()
+	for i := range specs {
+		if specs[i].Name == name {
+			return new(specs[i])
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -74,7 +75,8 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	if slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.Ref.HasKind("job") }) {
 		timeout = max(timeout, minJobTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	// Keep the reads out of the history, which already has the dry run and the change of each object.
+	ctx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), timeout)
 	defer cancel()
 	problem := rollout.Problem{Reason: "the resource could not be read"}
 	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
@@ -93,7 +95,8 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 			}
 			o = c.awaitChange(ctx, step, o, until)
 		}
-		if o.result != nil && o.result.Code != rollout.Success {
+		// A success is final only if there is no other object to read again.
+		if o.result != nil && (o.result.Code != rollout.Success || len(c.steps) == 1) {
 			return *o.result
 		}
 	}

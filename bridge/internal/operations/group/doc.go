@@ -20,6 +20,8 @@
 //
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
 // Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
+// capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
+// read can skip.
 // Reads start in read.go, read_health.go and planning.go.
 //
 // In addition to the invariants of package rollout, these hold:
@@ -34,5 +36,7 @@
 //   - An object's desired state is marked as outdated before the first member changes, and it is replaced only after
 //     the rollout has succeeded.
 //   - Each member is assessed with its own policy. A rollout never requests container log lines.
-//   - A read includes the responses of all members, or names the members that are missing.
+//   - A read includes the responses of all members, or names the members that are missing. A status read skips a member
+//     only if the last rollout found it healthy and its cached copy confirms that.
+//   - An operation waits for capacity instead of being rejected. An Apply waits before it checks the rollout's lease.
 package group

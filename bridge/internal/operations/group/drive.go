@@ -32,6 +32,7 @@ type actionDriver struct {
 	// would make its result unknown.
 	workCtx          context.Context
 	events           chan func()
+	applies          *applyQueue
 	actionGoroutines sync.WaitGroup
 	// writesInFlight counts the running applies and saves.
 	writesInFlight int
@@ -47,6 +48,9 @@ type actionDriver struct {
 func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	d := &actionDriver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
+	var done func()
+	d.applies, done = e.groups.newApplyQueue(workCtx)
+	defer done()
 	defer d.actionGoroutines.Wait()
 	defer cancel()
 	ticker := time.NewTicker(rollout.TickInterval)
@@ -103,7 +107,9 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 				workCtx, cancel = context.WithDeadline(workCtx, deadline)
 			}
 			defer cancel()
-			r := d.applyToMember(workCtx, a, d.mayChange)
+			r := d.applies.run(workCtx, a.Member, func(ctx context.Context) rollout.Result {
+				return d.applyToMember(ctx, a, d.mayChange)
+			})
 			d.sendEvent(func() {
 				d.writesInFlight--
 				m.RecordApplyResult(a.Member, r)
@@ -117,6 +123,9 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
 		})
 	case rollout.Save:
+		if a.State.Stopping {
+			d.applies.cancelWaits()
+		}
 		d.publishDiff(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
@@ -156,6 +165,7 @@ func (d *actionDriver) sendEvent(event func()) {
 // saves their results in the journal.
 func (d *actionDriver) suspend() {
 	d.suspended = true
+	d.applies.cancelWaits()
 	timeout := time.NewTimer(suspendTimeout)
 	defer timeout.Stop()
 	for d.writesInFlight > 0 {

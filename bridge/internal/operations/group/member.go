@@ -112,6 +112,11 @@ func (g *Groups) runOnMember(ctx context.Context, member string, op *linkv1.Oper
 
 func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
 	output *limitedBuffer) memberResult {
+	ctx, release, err := g.admit(ctx, member)
+	if err != nil {
+		return memberResult{member: member, err: err}
+	}
+	defer release()
 	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
 	return memberResult{member: member, outcome: outcome, err: err, output: output.buf.Bytes(),
 		truncated: output.truncated}
@@ -139,6 +144,11 @@ func newGet(ref plan.Ref) *linkv1.Get {
 
 // getObject reads an object from a member. If the object does not exist, it returns nil and a successful result.
 func (g *Groups) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, memberResult) {
+	ctx, get, release, err := g.admitGet(ctx, member, get)
+	if err != nil {
+		return nil, memberResult{member: member, err: err}
+	}
+	defer release()
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}

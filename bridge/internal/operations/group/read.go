@@ -29,7 +29,7 @@ func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 	case *linkv1.Operation_Get:
 		merge = g.mergeObjects
 	case *linkv1.Operation_List:
-		merge = g.listMerger(ctx, r)
+		merge, members = g.listMerger(ctx, r), g.membersForList(ctx, r.Name, members, op.GetList())
 	case *linkv1.Operation_Logs:
 		merge = joinLogs
 	case *linkv1.Operation_RolloutHistory:
@@ -56,13 +56,25 @@ func (g *Groups) readMergedWithRetry(ctx context.Context, deadline time.Time, r 
 func (g *Groups) readMembers(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, adapt func(member string, op *linkv1.Operation) *linkv1.Operation,
 ) (found []memberResult, failure *linkv1.Outcome, release func()) {
+	return g.readRemainingMembers(ctx, deadline, r, members, op, adapt, sharedResult{})
+}
+
+// readRemainingMembers is like readMembers, but does not read the members for which known already stands.
+func (g *Groups) readRemainingMembers(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+	op *linkv1.Operation, adapt func(member string, op *linkv1.Operation) *linkv1.Operation, known sharedResult,
+) (found []memberResult, failure *linkv1.Outcome, release func()) {
 	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
 	pipeline, journalErr := g.loadPipelineState(ctx, r.Name, "")
 	if op.GetRolloutHistory() == nil {
 		members = withoutExcluded(members, pipeline.excludedMembers)
 	}
-	results := make([]memberResult, len(members))
-	forEachMember(members, func(i int, member string) {
+	remaining := members
+	// Ignore a known response from a member that this pipeline excludes.
+	if slices.Contains(members, known.result.member) {
+		remaining, found = withoutExcluded(members, nameSet(known.members)), []memberResult{known.result}
+	}
+	results := make([]memberResult, len(remaining))
+	forEachMember(remaining, func(i int, member string) {
 		memberOp := op
 		if adapt != nil {
 			memberOp = adapt(member, op)

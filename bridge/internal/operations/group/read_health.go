@@ -41,11 +41,13 @@ func (g *Groups) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	return outcome, health, nil
 }
 
-// checkMembers reads an object with its causes from all members, and holds the read for up to holdTimeout. It writes
-// the least healthy copy to output, and returns that copy's health with the reasons of all members in the same state.
+// checkMembers reads an object with its causes from the members (see read_verified.go), and holds the read for up to
+// holdTimeout. It writes the least healthy copy to output, and returns that copy's health with the reasons of all
+// members in the same state.
 func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	holdTimeout time.Duration, output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health) {
-	found, failure, release := g.readMembers(ctx, time.Time{}, r, members, op, g.checker.WithDiagnosis)
+	found, failure, release := g.readRemainingMembers(ctx, time.Time{}, r, members, op, g.checker.WithDiagnosis,
+		g.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {
 		return failure, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -19,6 +20,13 @@ import (
 func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
+	select {
+	case e.groups.capacity.saveSlots <- struct{}{}:
+		defer func() { <-e.groups.capacity.saveSlots }()
+	case <-ctx.Done():
+		return signals, fmt.Errorf("the database is busy with other rollouts: %w", ctx.Err())
+	}
+	signals.ProgressSaveDelay = e.groups.capacity.progressSaveDelay()
 	if err := e.updateDesiredState(ctx, a.State); err != nil {
 		return signals, err
 	}

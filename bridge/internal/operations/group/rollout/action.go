@@ -87,4 +87,7 @@ type Signals struct {
 	// poll.
 	OrcaHasPolled     bool
 	SinceLastOrcaPoll time.Duration
+	// ProgressSaveDelay is the minimum time between two writes of the state that only record progress. Heartbeats
+	// continue in between. The delay does not apply to a stop, or to a state that must be saved before the next step.
+	ProgressSaveDelay time.Duration
 }

@@ -31,6 +31,8 @@ type journalState struct {
 	saveInFlight    bool
 	inFlightVersion int
 	saveSentAt      time.Time
+	// stateSentAt is when the last write that was not only a heartbeat was sent.
+	stateSentAt time.Time
 
 	// leaseStartedAt is when the last successful write was sent.
 	leaseStartedAt time.Time
@@ -74,19 +76,24 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 		m.finished = true
 		return []Action{Finish{State: m.State()}}
 	}
+	stateIsDue := j.savedVersion < j.requiredVersion || j.savedVersion < j.version &&
+		(m.state.Stopping || now.Sub(j.stateSentAt) >= j.signals.ProgressSaveDelay)
 	delay := heartbeatInterval
 	switch {
 	case j.lastError != "":
 	case j.savedVersion < j.requiredVersion:
 		delay = 0
-	case j.savedVersion < j.version:
+	case stateIsDue:
 		delay = TickInterval
 	}
 	if !j.saveSentAt.IsZero() && now.Sub(j.saveSentAt) < delay {
 		return nil
 	}
-	j.saveInFlight, j.inFlightVersion, j.saveSentAt = true, j.version, now
-	return []Action{Save{State: m.State(), StateChanged: j.savedVersion < j.version}}
+	j.saveInFlight, j.inFlightVersion, j.saveSentAt = true, j.savedVersion, now
+	if stateIsDue {
+		j.inFlightVersion, j.stateSentAt = j.version, now
+	}
+	return []Action{Save{State: m.State(), StateChanged: stateIsDue}}
 }
 
 // RecordSaveSuccess reports to the machine that a Save succeeded, together with the signals that the Save read.

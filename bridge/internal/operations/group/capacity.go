@@ -1,0 +1,193 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/admission"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/internal/limits"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file shares the capacity of the bridge and its agents between all groups, and leaves room for single accounts.
+// Watches and rollbacks have their own queues, so that no kind of work can use up the capacity of another. Journal
+// writes, which carry leases and aborts, never wait for an operation.
+
+const (
+	// defaultAccountOperations and agentOperations are an agent's default limits of concurrent operations, for one
+	// account and for all its accounts (link.LedgerConfig).
+	defaultAccountOperations, agentOperations = 64, 256
+	// Each queue may use a share of the limits of the bridge, an agent and an account. A share of 4 means a quarter.
+	operationShare, watchShare, rollbackShare = 4, 4, 8
+	// maxStartingOperations and operationStartPeriod are admission.Limits.Starting and StartPeriod. However slow the
+	// clusters are, they allow 640 operations per second.
+	maxStartingOperations, operationStartPeriod = 32, 50 * time.Millisecond
+	// operationQueueTimeout is how long an operation waits for capacity.
+	operationQueueTimeout = 10 * time.Minute
+	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
+	// to
+	// verify the earlier waves again.
+	applyQueueTimeout = 5 * time.Second
+	// maxConcurrentSaves limits the database connections that rollouts use for their journals.
+	maxConcurrentSaves = 6
+	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
+	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
+)
+
+// capacity is the state that all groups of a bridge share to limit their load.
+type capacity struct {
+	operations, watches, rollbacks shareQueue
+	saveSlots                      chan struct{}
+	runningRollouts                atomic.Int64
+}
+
+// shareQueue is a queue with the share of the limits that it may use.
+type shareQueue struct {
+	*admission.Queue
+
+	share int
+}
+
+func newCapacity(registry prometheus.Registerer) *capacity {
+	newQueue := func(name string, share, starting int) shareQueue {
+		q := admission.NewQueue(admission.Limits{Total: limits.Operations / share, PerAgent: agentOperations / share,
+			Starting: starting, StartPeriod: operationStartPeriod})
+		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace:   "fairlead",
+			Subsystem:   "bridge",
+			Name:        "group_operations_waiting",
+			Help:        "Operations of groups that wait for capacity, by queue: operations, watches, rollbacks.",
+			ConstLabels: prometheus.Labels{"queue": name},
+		}, func() float64 { return float64(q.Waiting()) }))
+		return shareQueue{Queue: q, share: share}
+	}
+	return &capacity{
+		operations: newQueue("operations", operationShare, maxStartingOperations),
+		watches:    newQueue("watches", watchShare, 0),
+		rollbacks:  newQueue("rollbacks", rollbackShare, maxStartingOperations),
+		saveSlots:  make(chan struct{}, maxConcurrentSaves),
+	}
+}
+
+// progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
+func (c *capacity) progressSaveDelay() time.Duration {
+	return min(time.Duration(c.runningRollouts.Load()-1)*progressSaveDelayPerRollout, maxProgressSaveDelay)
+}
+
+type (
+	// admittedKey is the context key of the member on which the context's operations are already admitted.
+	admittedKey struct{}
+	rollbackKey struct{}
+)
+
+// withRollbackCapacity makes the operations of the returned context use the capacity that is reserved for rollbacks.
+func withRollbackCapacity(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rollbackKey{}, true)
+}
+
+// admit waits until an operation on a member may start. Operations that run one after another with the returned context
+// do not wait again. The caller must call release.
+func (g *Groups) admit(ctx context.Context, member string) (_ context.Context, release func(), err error) {
+	if ctx.Value(admittedKey{}) == member {
+		return ctx, func() {}, nil
+	}
+	queue := g.capacity.operations
+	if ctx.Value(rollbackKey{}) != nil {
+		queue = g.capacity.rollbacks
+	}
+	waitCtx, cancel := context.WithTimeout(ctx, operationQueueTimeout)
+	defer cancel()
+	if release, err = queue.Acquire(waitCtx, g.admissionRequest(ctx, queue, member)); err != nil {
+		return ctx, nil, fmt.Errorf("the operation was not started because the bridge is busy with other groups: %w", err)
+	}
+	return context.WithValue(ctx, admittedKey{}, member), release, nil
+}
+
+// admitGet is like admit for a read, and returns the read to send. If a read cannot start its watch within the time
+// that it would have watched, it reads the object without a watch.
+func (g *Groups) admitGet(ctx context.Context, member string, get *linkv1.Get) (_ context.Context, _ *linkv1.Get,
+	release func(), err error) {
+	if get.GetWaitMs() > 0 {
+		until := time.Now().Add(time.Duration(get.GetWaitMs()) * time.Millisecond)
+		get = proto.CloneOf(get)
+		if release = g.acquireWatch(ctx, member, until); release != nil {
+			get.WaitMs = uint32(max(time.Until(until)+time.Millisecond-1, 0).Milliseconds())
+			return context.WithValue(ctx, admittedKey{}, member), get, release, nil
+		}
+		get.WaitAfterVersion, get.WaitMs = "", 0
+	}
+	ctx, release, err = g.admit(ctx, member)
+	return ctx, get, release, err
+}
+
+// acquireWatch returns nil if no watch may start in a member before the deadline.
+func (g *Groups) acquireWatch(ctx context.Context, member string, deadline time.Time) (release func()) {
+	request := g.admissionRequest(ctx, g.capacity.watches, member)
+	if request.MaxPerAccount == 0 { // The account's limit is too low to spare an operation.
+		return nil
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	release, _ = g.capacity.watches.Acquire(ctx, request) // After an error, release is nil.
+	return release
+}
+
+// admissionRequest returns a request in the flow of the caller's group and Orca task.
+func (g *Groups) admissionRequest(ctx context.Context, queue shareQueue, member string) admission.Request {
+	r := admission.Request{Flow: call.GroupOf(ctx) + " " + call.CallerOf(ctx).Execution, Account: member}
+	if processes := g.AgentProcessIDs(member); len(processes) > 0 {
+		r.Agent = processes[0]
+	}
+	maxOperations := defaultAccountOperations
+	if g.MaxOperations != nil {
+		maxOperations = cmp.Or(int(g.MaxOperations(member)), maxOperations)
+	}
+	r.MaxPerAccount = maxOperations / queue.share
+	return r
+}
+
+// applyQueue admits the Apply actions of one execution. An Apply is admitted as a whole, before it asks whether it may
+// change its member. Otherwise, the rollout could be aborted or lose its lease while the change waits for capacity.
+type applyQueue struct {
+	groups *Groups
+	// waitCtx ends the waits of all Apply actions when the rollout stops or is suspended.
+	waitCtx     context.Context
+	cancelWaits context.CancelFunc
+}
+
+// newApplyQueue counts a rollout as running until the caller calls done.
+func (g *Groups) newApplyQueue(ctx context.Context) (_ *applyQueue, done func()) {
+	q := &applyQueue{groups: g}
+	q.waitCtx, q.cancelWaits = context.WithCancel(ctx)
+	g.capacity.runningRollouts.Add(1)
+	return q, func() {
+		q.cancelWaits()
+		g.capacity.runningRollouts.Add(-1)
+	}
+}
+
+// run calls apply when the member has capacity. If the wait ends first, it returns rollout.Deferred.
+func (q *applyQueue) run(ctx context.Context, member string,
+	apply func(context.Context) rollout.Result) rollout.Result {
+	waitCtx, cancel := context.WithTimeout(q.waitCtx, applyQueueTimeout)
+	defer cancel()
+	queue := q.groups.capacity.operations
+	request := q.groups.admissionRequest(ctx, queue, member)
+	// Use a separate flow, so that the changes and the health checks of one wave do not delay each other.
+	request.Flow += " apply"
+	release, err := queue.Acquire(waitCtx, request)
+	if err != nil {
+		return rollout.Result{Code: rollout.Deferred}
+	}
+	defer release()
+	// The reads before and after a change repeat the read of the dry run, which the history already has.
+	return apply(call.WithRepeatedRead(context.WithValue(ctx, admittedKey{}, member)))
+}
