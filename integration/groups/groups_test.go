@@ -48,6 +48,7 @@ func TestGroup_DeploysToAllClustersOrNone(t *testing.T) {
 			t.Run("sync repairs drift", s.testSync)
 			t.Run("scale and delete", s.testScaleAndDelete)
 			t.Run("namespace and kind restrictions of members apply", s.testRestrictions)
+			t.Run("each cluster gets its own values", s.testValues)
 		})
 	}
 }

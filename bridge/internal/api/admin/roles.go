@@ -57,7 +57,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		*adminv1.PlanMigrationRequest, *adminv1.ListWavesRequest, *adminv1.GetActivityRequest,
 		*adminv1.ListApplicationsRequest, *adminv1.GetApplicationRequest, *adminv1.ListFreezesRequest,
 		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest,
-		*adminv1.ListGroupsRequest, *adminv1.ListRolloutsRequest:
+		*adminv1.ListGroupsRequest, *adminv1.ListGroupValuesRequest, *adminv1.ListRolloutsRequest:
 		return nil
 	case *adminv1.RemoveAccountRequest:
 		return account("account.remove", m.GetName())

@@ -23,6 +23,7 @@ const maxRecentRollouts = 10
 
 func groupShowCommand(o *cmdutil.Options) *cobra.Command {
 	var id string
+	var values bool
 	show := &cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group's members and its rollouts, wave by wave",
@@ -33,11 +34,19 @@ Within a wave, members with the same state and reason are combined into one row.
 row per member.`,
 		Example: `  fairlead group show eu-shops
   fairlead group show eu-shops -o wide
+  fairlead group show eu-shops --values
   fairlead group show eu-shops --rollout ID -o json`,
 		Args: cmdutil.RangeArgs(1, 1),
-		RunE: func(c *cobra.Command, args []string) error { return showGroup(o, c, args[0], id) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if values {
+				return showValues(o, c, args[0])
+			}
+			return showGroup(o, c, args[0], id)
+		},
 	}
 	show.Flags().StringVar(&id, "rollout", "", "show only the rollout with this ID")
+	show.Flags().BoolVar(&values, "values", false, "show the values that each member gets, instead of the rollouts")
+	show.MarkFlagsMutuallyExclusive("rollout", "values")
 	return show
 }
 

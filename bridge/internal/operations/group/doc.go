@@ -9,7 +9,8 @@
 //
 // To follow one change, read the files in this order:
 //  1. request_operation.go, request_command.go or sync.go builds a request (request.go). It excludes the members that
-//     failed or were skipped in earlier stages (pipeline.go).
+//     failed or were skipped in earlier stages (pipeline.go). values.go then replaces the placeholders in each member's
+//     plan (package substitution).
 //  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
 //  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
 //  4. dryrun.go validates the change in every member.
@@ -35,6 +36,8 @@
 //   - A member that fails or is skipped in one stage is excluded from the later stages of the same pipeline execution.
 //   - An object's desired state is marked as outdated before the first member changes, and it is replaced only after
 //     the rollout has succeeded.
+//   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
+//     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
 //   - Each member is assessed with its own policy. A rollout never requests container log lines.
 //   - A read includes the responses of all members, or names the members that are missing. A status read skips a member
 //     only if the last rollout found it healthy and its cached copy confirms that.

@@ -85,12 +85,11 @@ func (g *Groups) checkDrift(ctx context.Context, group string, members, selected
 		s.detectDrift(ctx, member, needed)
 	})
 	for _, o := range needed {
-		running := o.countMembers(func(state memberObjectState) bool {
-			return state.appliedOp != nil && !state.drifted && state.problem == ""
-		})
+		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.drifted }
+		running := o.countMembers(isRunning)
 		other := o.countMembers(func(state memberObjectState) bool {
-			return state.problem == "" && !state.missing
-		}) - running
+			return state.problem == "" && !state.missing && !isRunning(state)
+		})
 		if running == 0 || other > running {
 			s.outdatedKeys = append(s.outdatedKeys, o.key)
 			s.objects = slices.DeleteFunc(s.objects, func(other *desiredObject) bool { return other == o })

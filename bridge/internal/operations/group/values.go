@@ -45,6 +45,11 @@ func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *jo
 	if r.values == nil && (existing != nil || !r.spec.Substitute) {
 		return nil
 	}
+	if r.newMemberPlan != nil { // This plan never runs, but the desired state gets its replicas.
+		if _, err := substitution.Parse(r.newMemberPlan, r.spec); err != nil {
+			return err
+		}
+	}
 	members := slices.Sorted(maps.Keys(r.plans))
 	templates, references := map[*plan.Plan]*substitution.Template{}, map[string]bool{}
 	for _, member := range members {

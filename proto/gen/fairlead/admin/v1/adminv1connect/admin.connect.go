@@ -145,6 +145,9 @@ const (
 	AdminServiceGetReceiptKeyProcedure = "/fairlead.admin.v1.AdminService/GetReceiptKey"
 	// AdminServiceListGroupsProcedure is the fully-qualified name of the AdminService's ListGroups RPC.
 	AdminServiceListGroupsProcedure = "/fairlead.admin.v1.AdminService/ListGroups"
+	// AdminServiceListGroupValuesProcedure is the fully-qualified name of the AdminService's
+	// ListGroupValues RPC.
+	AdminServiceListGroupValuesProcedure = "/fairlead.admin.v1.AdminService/ListGroupValues"
 	// AdminServiceReleaseGroupsProcedure is the fully-qualified name of the AdminService's
 	// ReleaseGroups RPC.
 	AdminServiceReleaseGroupsProcedure = "/fairlead.admin.v1.AdminService/ReleaseGroups"
@@ -263,6 +266,8 @@ type AdminServiceClient interface {
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
 	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
+	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
+	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
 	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
@@ -533,6 +538,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("ListGroups")),
 			connect.WithClientOptions(opts...),
 		),
+		listGroupValues: connect.NewClient[v1.ListGroupValuesRequest, v1.ListGroupValuesResponse](
+			httpClient,
+			baseURL+AdminServiceListGroupValuesProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListGroupValues")),
+			connect.WithClientOptions(opts...),
+		),
 		releaseGroups: connect.NewClient[v1.ReleaseGroupsRequest, v1.ReleaseGroupsResponse](
 			httpClient,
 			baseURL+AdminServiceReleaseGroupsProcedure,
@@ -614,6 +625,7 @@ type adminServiceClient struct {
 	listReceipts           *connect.Client[v1.ListReceiptsRequest, v1.ListReceiptsResponse]
 	getReceiptKey          *connect.Client[v1.GetReceiptKeyRequest, v1.GetReceiptKeyResponse]
 	listGroups             *connect.Client[v1.ListGroupsRequest, v1.ListGroupsResponse]
+	listGroupValues        *connect.Client[v1.ListGroupValuesRequest, v1.ListGroupValuesResponse]
 	releaseGroups          *connect.Client[v1.ReleaseGroupsRequest, v1.ReleaseGroupsResponse]
 	setGroup               *connect.Client[v1.SetGroupRequest, v1.SetGroupResponse]
 	deleteGroup            *connect.Client[v1.DeleteGroupRequest, v1.DeleteGroupResponse]
@@ -822,6 +834,11 @@ func (c *adminServiceClient) ListGroups(ctx context.Context, req *connect.Reques
 	return c.listGroups.CallUnary(ctx, req)
 }
 
+// ListGroupValues calls fairlead.admin.v1.AdminService.ListGroupValues.
+func (c *adminServiceClient) ListGroupValues(ctx context.Context, req *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error) {
+	return c.listGroupValues.CallUnary(ctx, req)
+}
+
 // ReleaseGroups calls fairlead.admin.v1.AdminService.ReleaseGroups.
 func (c *adminServiceClient) ReleaseGroups(ctx context.Context, req *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error) {
 	return c.releaseGroups.CallUnary(ctx, req)
@@ -952,6 +969,8 @@ type AdminServiceHandler interface {
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
 	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
+	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
+	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
 	// (accounts.groupBrake). Earlier failures no longer count. It requires the role operator.
 	ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error)
@@ -1218,6 +1237,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("ListGroups")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListGroupValuesHandler := connect.NewUnaryHandler(
+		AdminServiceListGroupValuesProcedure,
+		svc.ListGroupValues,
+		connect.WithSchema(adminServiceMethods.ByName("ListGroupValues")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceReleaseGroupsHandler := connect.NewUnaryHandler(
 		AdminServiceReleaseGroupsProcedure,
 		svc.ReleaseGroups,
@@ -1336,6 +1361,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceGetReceiptKeyHandler.ServeHTTP(w, r)
 		case AdminServiceListGroupsProcedure:
 			adminServiceListGroupsHandler.ServeHTTP(w, r)
+		case AdminServiceListGroupValuesProcedure:
+			adminServiceListGroupValuesHandler.ServeHTTP(w, r)
 		case AdminServiceReleaseGroupsProcedure:
 			adminServiceReleaseGroupsHandler.ServeHTTP(w, r)
 		case AdminServiceSetGroupProcedure:
@@ -1515,6 +1542,10 @@ func (UnimplementedAdminServiceHandler) GetReceiptKey(context.Context, *connect.
 
 func (UnimplementedAdminServiceHandler) ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListGroups is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListGroupValues is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ReleaseGroups(context.Context, *connect.Request[v1.ReleaseGroupsRequest]) (*connect.Response[v1.ReleaseGroupsResponse], error) {

@@ -1,0 +1,25 @@
+package groupapi
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// ListGroupValues returns the values that the members of a group get.
+func (g *GroupsHandler) ListGroupValues(_ context.Context,
+	r *connect.Request[adminv1.ListGroupValuesRequest]) (*connect.Response[adminv1.ListGroupValuesResponse], error) {
+	list, err := g.Groups.ListValues(r.Msg.GetGroup())
+	if err != nil {
+		return nil, rolloutError(err)
+	}
+	response := &adminv1.ListGroupValuesResponse{Substitute: list.Substitute, Warnings: list.Warnings}
+	for _, a := range list.Assignments {
+		response.Values = append(response.Values, &adminv1.ListGroupValuesResponse_Value{
+			Name: a.Name, Value: a.Text, Type: string(a.Type), Source: a.Source, Accounts: a.Members,
+		})
+	}
+	return connect.NewResponse(response), nil
+}
