@@ -38,7 +38,10 @@ row per member.`,
   fairlead group show eu-shops --rollout ID -o json`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if values {
+			switch {
+			case values && id != "":
+				return cmdutil.UsageErrorf("--values cannot be combined with --rollout")
+			case values:
 				return showValues(o, c, args[0])
 			}
 			return showGroup(o, c, args[0], id)
@@ -46,7 +49,6 @@ row per member.`,
 	}
 	show.Flags().StringVar(&id, "rollout", "", "show only the rollout with this ID")
 	show.Flags().BoolVar(&values, "values", false, "show the values that each member gets, instead of the rollouts")
-	show.MarkFlagsMutuallyExclusive("rollout", "values")
 	return show
 }
 

@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestGroupShow_ListsValuesOfEachMember(t *testing.T) {
+	f := newGroupFixture(t)
+	f.connect("shop-1", "shop-2")
+	file := filepath.Join(t.TempDir(), "group.yaml")
+	must.NoError(t, os.WriteFile(file, []byte(`
+accounts: ["shop-*"]
+substitute: true
+values: {replicas: 2}
+overrides:
+  - {accounts: [shop-2], values: {host: "two\e[31m"}}
+  - {labels: {tier: large}, values: {replicas: 6}}
+`), 0o600))
+	expectOutput(t, "group set sized -f "+file, 0, "Saved group sized")
+	got := strings.Join(strings.Fields(expectOutput(t, "group show sized --values", 0)), " ")
+	if want := `NAME VALUE SOURCE ACCOUNTS host <missing> - shop-1 host "two\x1b[31m" overrides[0] shop-2 ` +
+		`replicas 2 values shop-1, shop-2 Warning: overrides[1] (tier=large) matches no member`; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	expectOutput(t, "group show sized --values -o json", 0, `"integer"`)
+	expectOutput(t, "group show shops --values", 0, "No member has values")
+	expectOutput(t, "group show unknown --values", cmdutil.ExitNotFound, `"unknown"`)
+	expectOutput(t, "group show sized --values --rollout a", cmdutil.ExitUsage, "--rollout", "--values")
+}
