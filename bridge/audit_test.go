@@ -37,6 +37,7 @@ var mutatingCalls = map[string]struct {
 		"ok"},
 	"DeleteGroup":            {`{"name":"gone"}`, "group.delete", "gone", "no such group"},
 	"SyncGroup":              {`{"group":"gone"}`, "group.sync", "gone", "no such group"},
+	"RollBackRollout":        {`{"group":"gone"}`, "group.rollback", "gone", "no such group"},
 	"AbortRollouts":          {`{"group":"gone"}`, "group.abort", "gone", "no such group"},
 	"ReleaseGroups":          {`{}`, "group.release", "", "ok"},
 	"IssuePluginCertificate": {`{"csr":"eA=="}`, "plugin.certificate", "", "csr: not a valid certificate signing request"},

@@ -26,6 +26,7 @@ func (b *Bridge) newGroups() *group.Groups {
 		Cache:          groupCache{Writer: b.cache, registry: b.accountRegistry},
 		Journal:        b.store,
 		DesiredState:   b.store,
+		Rollbacks:      b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,
 		Encrypter:      b.keyring,
 		AgentProcessIDs: func(account string) (processes []string) {

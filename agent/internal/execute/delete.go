@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,13 @@ func (r *execution) delete(op *linkv1.Delete) error {
 	options := metav1.DeleteOptions{PropagationPolicy: &policy}
 	if grace := op.GetGracePeriodSeconds(); grace >= 0 {
 		options.GracePeriodSeconds = &grace
+	}
+	if op.GetUid() != "" {
+		options.Preconditions = metav1.NewUIDPreconditions(op.GetUid())
+	}
+	if version := op.GetResourceVersion(); version != "" {
+		options.Preconditions = cmp.Or(options.Preconditions, &metav1.Preconditions{})
+		options.Preconditions.ResourceVersion = &version
 	}
 	infos, err := r.resourcesToDelete(op, mapping)
 	if err != nil {

@@ -62,7 +62,7 @@ func (o completionProvider) argumentCompleter(path string) completer {
 		return variadicCompleter(o.completeDynamicAccounts)
 	case "account add":
 		return positionalCompleter(o.completeDynamicAccounts)
-	case "group show", "group status", "group sync", "group abort", "group set", "group delete":
+	case "group show", "group status", "group sync", "group abort", "group rollback", "group set", "group delete":
 		return positionalCompleter(o.completeGroups)
 	case "kubectl":
 		return positionalCompleter(o.completeAccountsAndGroups)

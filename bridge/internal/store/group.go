@@ -77,6 +77,9 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, g.Name)
 		}
+		if err == nil {
+			err = deletePreviousStates(ctx, tx, g.Name)
+		}
 		return err
 	})
 	if errorNumber(err) == errDuplicateEntry {
@@ -104,8 +107,9 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 	return nil
 }
 
-// DeleteGroup deletes a group and its stored manifests. It returns ErrGroupChanged if the stored definition differs
-// from previous. It returns ErrRolloutRunning during a rollout, which would keep changing the members although the
+// DeleteGroup deletes a group with its stored manifests and previous states. It returns ErrGroupChanged if the stored
+// definition differs from previous.
+// It returns ErrRolloutRunning during a rollout, which would keep changing the members although the
 // group could no longer be addressed to abort it. The check uses the index state_seen_idx.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
@@ -123,6 +127,9 @@ func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, name)
+		}
+		if err == nil {
+			err = deletePreviousStates(ctx, tx, name)
 		}
 		return err
 	})

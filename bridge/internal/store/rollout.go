@@ -154,9 +154,11 @@ func (s *Store) FindRollout(ctx context.Context, id string) ([]Rollout, error) {
 	return s.queryRollouts(ctx, selectAllBlobs, `WHERE id = ?`, id)
 }
 
-// RecentRollouts returns the newest rollouts of a group, newest first. The query uses the index grp_began_idx.
+// RecentRollouts returns the newest rollouts of a group, newest first, without rollbacks. The query uses the index
+// grp_began_idx.
 func (s *Store) RecentRollouts(ctx context.Context, group string, limit int) ([]Rollout, error) {
-	return s.queryRollouts(ctx, selectNoBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE grp = ? AND verb <> ? ORDER BY began DESC, id LIMIT ?`, group,
+		RollbackVerb, limit)
 }
 
 // PipelineRollouts returns the rollouts of one pipeline execution in a group, newest first. The query uses the index

@@ -29,7 +29,8 @@ func (s *Store) HaltedRollouts(ctx context.Context, window time.Duration, limit 
 // began_idx.
 func (s *Store) SucceededRollouts(ctx context.Context, startedAfter int64) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT '', grp, verb, target, MAX(began) FROM fairlead_group_change
- WHERE began > ? AND state IN ('complete', 'partial') GROUP BY grp, verb, target`, startedAfter)
+ WHERE began > ? AND state IN ('complete', 'partial') AND verb <> ? GROUP BY grp, verb, target`, startedAfter,
+		RollbackVerb)
 }
 
 func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any) (list []RolloutSummary, err error) {

@@ -36,8 +36,8 @@ func (s *Store) GetOrCreateSecret(ctx context.Context, name string, encrypted []
 }
 
 // ForEachEncryptedValue calls visit for each secret that EncryptedSecrets returns, for each stored manifest of a group
-// (GroupObjectSecretPrefix), and for each encrypted value of a rollout (RolloutSecretPrefix). visit may use the store.
-// The first error from visit ends the iteration.
+// (GroupObjectSecretPrefix), and for each encrypted value of a rollout (PreviousStateSecretPrefix and
+// RolloutSecretPrefix). visit may use the store. The first error from visit ends the iteration.
 func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	secrets, err := s.EncryptedSecrets(ctx)
 	if err != nil {
@@ -49,6 +49,9 @@ func (s *Store) ForEachEncryptedValue(ctx context.Context, visit func(name strin
 		}
 	}
 	if err := s.eachEncryptedGroupObject(ctx, visit); err != nil {
+		return err
+	}
+	if err := s.eachEncryptedPreviousState(ctx, visit); err != nil {
 		return err
 	}
 	return s.eachEncryptedRolloutValue(ctx, visit)
@@ -79,6 +82,9 @@ func (s *Store) EncryptedSecrets(ctx context.Context) (map[string][]byte, error)
 func (s *Store) ReplaceSecret(ctx context.Context, name string, previous, encrypted []byte) (replaced bool, err error) {
 	if id, ok := strings.CutPrefix(name, RolloutSecretPrefix); ok {
 		return s.replaceRolloutValue(ctx, id, previous, encrypted)
+	}
+	if path, ok := strings.CutPrefix(name, PreviousStateSecretPrefix); ok {
+		return s.replacePreviousState(ctx, path, previous, encrypted)
 	}
 	statement := `UPDATE fairlead_secret SET sealed = ? WHERE name = ? AND sealed = ?`
 	key := []any{name}

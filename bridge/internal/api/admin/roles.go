@@ -136,6 +136,10 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		c := group("group.abort", m.GetGroup())
 		c.Detail = m.GetId()
 		return c
+	case *adminv1.RollBackRolloutRequest:
+		c := group("group.rollback", m.GetGroup())
+		c.Detail = fmt.Sprintf("rollout=%s dryRun=%t allowPartial=%t", m.GetId(), m.GetDryRun(), m.GetAllowPartial())
+		return c
 	case *adminv1.ReleaseGroupsRequest:
 		return &AccessDecision{Action: "group.release", Allowed: caller.IsOperator(),
 			RequiredPermission: OperatorRequiredMessage}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/humantime"
@@ -58,7 +59,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 			return warnings, err
 		}
 		for _, status := range list {
-			if warning, found := rolloutWarning(status); found {
+			if warning, found := rolloutWarning(status); found && !slices.Contains(warnings, warning) {
 				warnings = append(warnings, warning)
 			}
 		}
@@ -73,6 +74,8 @@ func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
 	arguments := shell.Quote(s.Group) + " --rollout " + shell.Quote(s.ID)
 	switch outcome := rollout.Outcome(s.State); {
+	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
+		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
 	case outcome == rollout.Running && strings.HasPrefix(s.Reason, "paused"):
 		return Warning{
 			Text: subject + " is " + s.Reason,
@@ -90,10 +93,23 @@ func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 	if i := slices.IndexFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed }); i >= 0 {
 		text += "; " + s.Members[i].Name + ": " + s.Members[i].Reason
 	}
+	if s.Rollback != nil {
+		return Warning{Text: text + "; " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
+	}
 	return Warning{
 		Text: text,
 		Fix:  `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
 	}, true
+}
+
+// rollbackFix returns what to do about a rollout that has a rollback. arguments select the rollout in a command.
+func rollbackFix(s group.RolloutStatus, arguments string) string {
+	show := `run "fairlead group show ` + arguments + `"`
+	if s.Rollback.State == rollback.Incomplete {
+		return fmt.Sprintf(`%s to see what was not restored, then "fairlead group rollback %s %s" to retry`, show,
+			shell.Quote(s.Group), shell.Quote(s.ID))
+	}
+	return show + " to see why it stopped, then deploy a fix"
 }
 
 func overflowWarning(rest []store.RolloutSummary) Warning {

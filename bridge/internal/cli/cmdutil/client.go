@@ -128,11 +128,12 @@ func isReadOnly(procedure string) bool {
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 
-// isRolloutProcedure reports whether a procedure lists or aborts rollouts. Bridges up to release 0.2.0 do not implement
-// these procedures.
+// isRolloutProcedure reports whether a procedure lists, aborts or rolls back rollouts. Bridges up to release 0.2.0 do
+// not implement these procedures.
 func isRolloutProcedure(procedure string) bool {
 	return procedure == adminv1connect.AdminServiceListRolloutsProcedure ||
-		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure
+		procedure == adminv1connect.AdminServiceAbortRolloutsProcedure ||
+		procedure == adminv1connect.AdminServiceRollBackRolloutProcedure
 }
 
 func (c *clientInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {

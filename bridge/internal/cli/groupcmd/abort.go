@@ -13,8 +13,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-const rollbackHelp = `Clusters that were already changed keep the change. To roll back, run an Undo Rollout stage on
-the group; it restores only the changed clusters.`
+const rollbackHelp = `Clusters that were already changed keep the change, unless the group has autoRollback. To restore
+them, run "fairlead group rollback" or an Undo Rollout stage on the group.`
 
 func groupAbortCommand(o *cmdutil.Options) *cobra.Command {
 	var id string
@@ -23,7 +23,7 @@ func groupAbortCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Stop a group's running rollouts",
 		Long: `Stop the running rollouts of a group. Changes that are in progress are allowed to finish, but no
 more clusters are changed. The pipeline stage fails. If no rollout is running, the command succeeds
-and does nothing.
+and does nothing. The command also stops a running rollback.
 
 ` + rollbackHelp,
 		Example: `  fairlead group abort eu-shops

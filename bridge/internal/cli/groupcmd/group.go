@@ -28,7 +28,8 @@ configuration (accounts.groups) or with "fairlead group set". See docs/groups.md
 	release := groupResetCommand(o)
 	release.Use, release.Hidden = "release", true // The old name of "reset", kept for compatibility.
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
-		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupResetCommand(o), release)
+		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupRollbackCommand(o),
+		groupResetCommand(o), release)
 	return group
 }
 
@@ -81,8 +82,9 @@ func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {
 		Use:     "delete GROUP",
 		Aliases: []string{"rm"},
 		Short:   "Delete a group but keep its member accounts",
-		Long: `Delete a group and the manifests that are stored for drift checks and "fairlead group sync". The
-member accounts and their clusters are not changed. The command fails while a rollout is running.`,
+		Long: `Delete a group, the manifests that are stored for drift checks and "fairlead group sync", and the
+previous states that are stored for rollbacks. The member accounts and their clusters are not changed.
+The command fails while a rollout or a rollback is running.`,
 		Example: `  fairlead group delete eu-shops`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -116,6 +118,6 @@ func printGroups(w io.Writer, list []*adminv1.Group) {
 			}
 		}
 		output.PrintRow(w, g.GetName(), fmt.Sprint(accounts), strings.Join(waves, ", then "),
-			cmp.Or(g.GetActor(), "configuration"), g.GetProblem())
+			cmp.Or(g.GetActor(), "configuration"), cmp.Or(g.GetProblem(), describeLastRollback(g)))
 	}
 }

@@ -60,7 +60,10 @@ func groupNotFoundError(name string) error {
 	return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name))
 }
 
-func isRunning(r *adminv1.Rollout) bool { return r.GetState() == string(rollout.Running) }
+// isRunning reports whether a rollout or its rollback has not ended yet.
+func isRunning(r *adminv1.Rollout) bool {
+	return r.GetState() == string(rollout.Running) || isRollingBack(r)
+}
 
 func DescribeChange(r *adminv1.Rollout) string {
 	return strings.TrimSpace(r.GetVerb() + " " + r.GetTarget())
@@ -128,7 +131,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 	changed, total := countChangedMembers(r)
 	output.PrintRow(w, "ROLLOUT", r.GetId())
 	output.PrintRow(w, "CHANGE", DescribeChange(r))
-	output.PrintRow(w, "STATE", r.GetState())
+	output.PrintRow(w, "STATE", describeState(r))
 	for _, field := range [][2]string{
 		{"REASON", r.GetReason()}, {"USER", r.GetUser()}, {"EXECUTION", r.GetExecution()},
 	} {
@@ -152,6 +155,10 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 	}
 	if printWave(o, w, "", r.GetWithoutWave()) || truncated {
 		fmt.Fprintln(w, "Use -o wide to list every member.")
+	}
+	if r.GetRollback() != nil {
+		fmt.Fprintln(w)
+		printRollback(o, w, r.GetRollback())
 	}
 }
 

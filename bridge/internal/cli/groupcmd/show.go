@@ -152,7 +152,7 @@ func printRolloutHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time
 	output.PrintRow(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
 	for _, r := range rollouts {
 		changed, total := countChangedMembers(r)
-		output.PrintRow(w, r.GetId(), strings.TrimSuffix(output.FormatAgo(r.GetStarted(), now), " ago"), r.GetState(),
-			fmt.Sprintf("%d/%d", changed, total), r.GetUser(), DescribeChange(r))
+		output.PrintRow(w, r.GetId(), strings.TrimSuffix(output.FormatAgo(r.GetStarted(), now), " ago"),
+			describeState(r), fmt.Sprintf("%d/%d", changed, total), r.GetUser(), DescribeChange(r))
 	}
 }

@@ -30,8 +30,8 @@ func groupStatusCommand(o *cmdutil.Options) *cobra.Command {
 With --watch, the command prints progress until the rollouts end. If the bridge is unavailable, the
 command retries for five minutes. Interrupting the watch does not stop a rollout.
 
-The exit code is 0 only if the rollouts have succeeded. If a rollout failed or is still running, the
-exit code is 1.`,
+The exit code is 0 only if the rollouts have succeeded. If a rollout failed, was rolled back or is
+still running, the exit code is 1.`,
 		Example: `  fairlead group status eu-shops
   fairlead group status eu-shops --watch
   fairlead group status eu-shops --watch --rollout ID -o json`,
@@ -75,7 +75,10 @@ func showGroupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, wat
 
 func checkRolloutSucceeded(r *adminv1.Rollout) error {
 	switch {
-	case rollout.Outcome(r.GetState()).Succeeded():
+	case r.GetRollback() != nil && !isRunning(r):
+		return errors.New(output.OneLine(fmt.Sprintf("rollout %s did not succeed: %s", r.GetId(),
+			strings.TrimPrefix(r.GetReason()+"; "+r.GetRollback().GetSummary(), "; "))))
+	case rollout.Outcome(r.GetState()).Succeeded() && !isRunning(r):
 		return nil
 	case isRunning(r):
 		return fmt.Errorf("rollout %s is still running; use --watch to wait for it", r.GetId())
@@ -188,6 +191,9 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 			reason, _, _ = strings.Cut(reason, " for ")
 		}
 		lines = append(lines, reason)
+	}
+	if isRollingBack(r) {
+		lines = append(lines, r.GetRollback().GetSummary())
 	}
 	return lines
 }

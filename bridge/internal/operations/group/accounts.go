@@ -27,6 +27,7 @@ type Groups struct {
 	checker   *healthcheck.Checker
 	metrics   *metrics
 	capacity  *capacity
+	previous  *previousStates
 	startedAt time.Time
 	// bufferedBytes is the total size of the member responses that are held in memory until they are merged.
 	bufferedBytes atomic.Int64
@@ -53,6 +54,8 @@ type Options struct {
 	DesiredState   DesiredStateStore
 	// Cache lets status reads skip the members that are known to be healthy. It may be nil.
 	Cache Cache
+	// Rollbacks stores previous states and rollbacks.
+	Rollbacks RollbackStore
 	// Encrypter encrypts the secret parts of the journal and the desired state.
 	Encrypter Encrypter
 	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
@@ -73,7 +76,7 @@ func New(opts Options) *Groups {
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Runner, Policy: opts.HealthPolicy,
 		MaxOperations: opts.MaxOperations, Metrics: opts.Metrics})
 	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics),
-		capacity: newCapacity(opts.Metrics), startedAt: time.Now()}
+		capacity: newCapacity(opts.Metrics), previous: newPreviousStates(opts), startedAt: time.Now()}
 }
 
 // List implements call.Accounts.

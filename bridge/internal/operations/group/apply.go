@@ -35,13 +35,18 @@ func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChang
 		return rollout.Result{Problem: problemf("%s", err), NothingChanged: true}
 	}
 	hasLedger := a.Resumed && e.waitForOriginalAgent(ctx, member, detail)
-	if r := e.checkForConcurrentChanges(ctx, a, detail); r.Code != rollout.Success {
+	recorder := e.newStateRecorder(member, a.Resumed)
+	if r := e.checkForConcurrentChanges(ctx, a, detail, recorder.before); r.Code != rollout.Success {
 		r.NothingChanged = true
+		return r
+	}
+	if r := recorder.storePreviousState(ctx, detail, mayChange); r.Code != rollout.Success {
 		return r
 	}
 	if !mayChange() {
 		return rollout.Result{Code: rollout.Deferred}
 	}
+	defer recorder.storeOutcomes(ctx, detail)
 	detail.PlanDigest = p.Digest
 	results := &planOutputs{member: member}
 	for i, step := range p.Steps {
@@ -58,12 +63,16 @@ func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChang
 			e.recordDisconnected(result)
 			r := e.stepFailure(member, step, result.toProblem(step.Op, step.MayTouchSecret))
 			r.NothingChanged = i == 0 && result.changedNothing(step)
+			recorder.recordFailure(i, result.changedNothing(step))
 			return r
 		}
-		if failed := e.recordFingerprint(ctx, step, detail, result); !failed.ok() {
+		after, failed := e.recordFingerprint(ctx, step, detail, result)
+		if !failed.ok() {
+			recorder.recordFailure(i, false)
 			problem := failed.toProblem(nil, step.MayTouchSecret)
 			return e.stepFailure(member, step, problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
 		}
+		recorder.recordSuccess(ctx, step, result, after)
 		results.add(step, result)
 	}
 	e.mu.Lock()
@@ -90,9 +99,9 @@ func (a *memberResult) changedNothing(step plan.Step) bool {
 
 // checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
 // someone else has changed them. A user may have deployed directly to the member since the dry run, and the rollout
-// must not overwrite that newer change.
-func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.Apply,
-	detail *memberDetail) rollout.Result {
+// must not overwrite that newer change. It adds the objects that it reads to reads.
+func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *memberDetail,
+	reads map[string]objectRead) rollout.Result {
 	e.mu.Lock()
 	overlapped := e.detail.ConflictingMembers[a.Member]
 	e.mu.Unlock()
@@ -106,6 +115,7 @@ func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.App
 			e.recordDisconnected(res)
 			return e.stepFailure(a.Member, step, res.toProblem(nil, step.MayTouchSecret))
 		}
+		reads[step.Ref.Key()] = objectRead{live, res.output}
 		current := live.Fingerprint()
 		unchanged := t.FingerprintBefore.ContentHash == current.ContentHash || t.ExpectedFingerprint != nil &&
 			t.ExpectedFingerprint.ContentHash == current.ContentHash
@@ -171,19 +181,18 @@ func needsFingerprint(step plan.Step) bool {
 			step.Ref.HasKind("configMap", "secret"))
 }
 
-// recordFingerprint records the fingerprint of an object that a step has just changed. If the object cannot be read, it
-// returns the failed result.
+// recordFingerprint records the fingerprint of an object that a step has just changed, and returns the object if it
+// needs a fingerprint. If the object cannot be read, it returns the failed result.
 func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
-	result memberResult) memberResult {
+	result memberResult) (objectRead, memberResult) {
 	if !needsFingerprint(step) {
-		return successResult(result.member)
+		return objectRead{}, successResult(result.member)
 	}
 	live, err := result.decodeObject()
 	if err != nil { // The output has no object, because only apply, create and replace print one.
-		var a memberResult
-		if live, a = e.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member,
-			step.Ref); !a.ok() {
-			return a
+		if live, result = e.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member,
+			step.Ref); !result.ok() {
+			return objectRead{}, result
 		}
 	}
 	t := detail.Objects[step.Ref.Key()]
@@ -191,5 +200,5 @@ func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detai
 		t.Ref = live.Ref()
 	}
 	detail.Objects[step.Ref.Key()] = t
-	return successResult(result.member)
+	return objectRead{live, result.output}, successResult(result.member)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -89,15 +88,7 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 			return err
 		}
 	}
-	keys := map[string]bool{}
-	for key := range e.claimedObjects() {
-		keys[key] = true
-		// Also mark the key without a namespace, because the stored manifest may not have specified a namespace.
-		if parts := strings.SplitN(key, "/", 3); len(parts) == 3 {
-			keys[parts[0]+"//"+parts[2]] = true
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
+	for _, key := range slices.Sorted(maps.Keys(desiredStateKeys(e.claimedObjects()))) {
 		if err := e.groups.DesiredState.MarkGroupObjectStale(ctx, e.spec.Name, key); err != nil {
 			return err
 		}

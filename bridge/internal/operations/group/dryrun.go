@@ -22,6 +22,9 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	changes := &memberDiff{groups: e.groups, member: member, objects: map[string]*objectDiff{}}
 	result := e.dryRunPlan(ctx, member, detail, changes)
 	e.recordClaims(member, detail)
+	if result.Code == rollout.Success {
+		result = e.checkPreviousState(ctx, member)
+	}
 	e.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
 	return result
 }

@@ -37,6 +37,8 @@ type fakeDatabase struct {
 	polls   map[string]time.Time
 	// desired is indexed by group and object.
 	desired map[[2]string]store.GroupObject
+	// previous is indexed by secret name.
+	previous map[string]store.PreviousState
 	// fault may be nil. It receives the first word of a method name, such as "Save", and runs with the fixture's mutex
 	// held.
 	fault func(query string) fault
@@ -168,7 +170,9 @@ func (b *fakeBridge) FindRollout(ctx context.Context, id string) ([]store.Rollou
 }
 
 func (b *fakeBridge) RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error) {
-	list, err := b.rows(ctx, "Recent", func(r *journalRow) bool { return r.Group == group })
+	list, err := b.rows(ctx, "Recent", func(r *journalRow) bool {
+		return r.Group == group && r.Verb != store.RollbackVerb
+	})
 	return list[:min(limit, len(list))], err
 }
 

@@ -60,6 +60,7 @@ func newFixture(accounts int) *fixture {
 		fakeDatabase: fakeDatabase{
 			journal: map[string]*journalRow{}, parts: map[string][]store.LegacyMemberResult{},
 			polls: map[string]time.Time{}, desired: map[[2]string]store.GroupObject{},
+			previous: map[string]store.PreviousState{},
 		},
 	}
 	for range accounts {
@@ -139,6 +140,7 @@ func (b *fakeBridge) groups() *Groups {
 		Breaker:      NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
+		Rollbacks:    b,
 		Encrypter:    noopEncrypter{},
 		DescribeFreeze: func(name string) (freeze string) {
 			b.withLock(func() { freeze = b.frozen[name] })

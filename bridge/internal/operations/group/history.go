@@ -107,7 +107,7 @@ func (e *execution) signalOlderRollouts(ctx context.Context, key string) (active
 }
 
 // objectHistory returns the earlier rollouts of an object that include any of the members, newest first. The rollouts
-// may belong to any group.
+// may belong to any group. A rollback is not listed itself, but is attached to its rollout.
 //
 // A rejected rollout is included only if it belongs to the caller's pipeline. The pipeline's rollback stage then sees
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
@@ -128,9 +128,14 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 	slices.SortFunc(rows, func(a, b store.Rollout) int {
 		return cmp.Or(cmp.Compare(b.StartedAt, a.StartedAt), cmp.Compare(a.ID, b.ID))
 	})
+	rollbacks, err := g.findRollbacks(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
 	pipeline := pipelineID(call.CallerOf(ctx).Execution)
 	for _, row := range slices.CompactFunc(rows, func(a, b store.Rollout) bool { return a.ID == b.ID }) {
-		if row.State == string(rollout.Rejected) && (pipeline == "" || row.PipelineExecutionID != pipeline) {
+		if row.Verb == store.RollbackVerb ||
+			row.State == string(rollout.Rejected) && (pipeline == "" || row.PipelineExecutionID != pipeline) {
 			continue
 		}
 		r, err := g.decodeRecord(ctx, row)
@@ -142,6 +147,7 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 				return nil, err
 			}
 		}
+		r.rollback = rollbacks[row.ID]
 		isMember := func(m rollout.Member) bool { return slices.Contains(members, m.Name) }
 		if slices.ContainsFunc(r.state.Members, isMember) {
 			history = append(history, r)
@@ -190,7 +196,10 @@ func undoableChanges(history []*journalRecord, members []string, key string) (ch
 			if !searching[m.Name] {
 				continue
 			}
-			if searching[m.Name] = !r.state.Outcome.Succeeded(); r.state.Outcome == rollout.Complete {
+			// A rollout that was rolled back counts as incomplete. Its template is now the previous revision, which
+			// an undo must not restore.
+			succeeded := r.state.Outcome.Succeeded() && r.rollback == nil
+			if searching[m.Name] = !succeeded; succeeded && r.state.Outcome == rollout.Complete {
 				continue
 			}
 			if changes == nil {

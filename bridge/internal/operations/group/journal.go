@@ -26,6 +26,9 @@ const (
 // still be resumed.
 const stateInterrupted = "interrupted"
 
+// interruptedReason explains why such a rollout did not succeed.
+const interruptedReason = "its bridge or Clouddriver stopped, and nothing resumed the rollout"
+
 // Journal stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts. It is
 // implemented by store.Store.
 type Journal interface {
@@ -76,6 +79,9 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 		return err
 	}
 	for _, c := range abandoned {
+		if c.Verb == store.RollbackVerb { // RunRollbacks resumes it.
+			continue
+		}
 		owned, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.BridgeName, stateInterrupted)
 		if err != nil {
 			return err
@@ -90,5 +96,8 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows); err != nil {
 		return err
 	}
-	return g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows)
+	if err := g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows); err != nil {
+		return err
+	}
+	return g.Rollbacks.PrunePreviousStates(ctx, minPreviousStateRetention, journalTTL, maxPreviousStateBytes)
 }

@@ -45,7 +45,7 @@ func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.S
 		case !conflicts:
 		case e.isSync && row.State != stateInterrupted:
 			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
-		case newer && row.Verb != syncVerb:
+		case newer && row.Verb != syncVerb && row.Verb != store.RollbackVerb: // These two never supersede a rollout.
 			return supersededReason(row), "", nil
 		default:
 			active, err := e.stopOlderRollout(ctx, row)

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -30,6 +32,8 @@ type rolloutSummary struct {
 	ExcludedMembers []string `json:"excluded,omitempty"`
 	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
 	Diff *diff.Report `json:"diff,omitempty"`
+	// Rollback is set only in the row of a rollback.
+	Rollback *rollback.Report `json:"rollback,omitempty"`
 }
 
 // rolloutDetail is the JSON in the journal's "detail" column. It is encrypted, because it contains hashes of Secrets,
@@ -52,6 +56,11 @@ type rolloutDetail struct {
 	// marked as outdated before this rollout.
 	ObjectsMarkedOutdated bool `json:"outdated,omitempty"`
 	ObjectWasUpToDate     bool `json:"wasCurrent,omitempty"`
+	// AutoRollback is the group's setting when the rollout started. Caller is on whose behalf that rollback runs.
+	AutoRollback bool        `json:"autoRollback,omitempty"`
+	Caller       call.Caller `json:"caller,omitzero"`
+	// RollbackPrepared is true once the previous desired state is stored.
+	RollbackPrepared bool `json:"rollbackPrepared,omitempty"`
 }
 
 // memberDetail holds a rollout's data about the objects in one member.
@@ -61,6 +70,8 @@ type memberDetail struct {
 	// AppliedByEarlierAttempt is true if this rollout is a retry, and an earlier attempt has already applied the plan
 	// to the member.
 	AppliedByEarlierAttempt bool `json:"inherited,omitempty"`
+	// LeftUnchanged is true if the plan was applied, but every object already had the change.
+	LeftUnchanged bool `json:"unchanged,omitempty"`
 	// AgentProcessIDs lists the agent processes that served the member when its wave started. StartedAt is when that
 	// wave started.
 	AgentProcessIDs []string  `json:"processes,omitempty"`
@@ -114,6 +125,8 @@ type journalRecord struct {
 	summary rolloutSummary
 	state   rollout.State
 	detail  rolloutDetail
+	// rollback is the rollout's rollback. It is nil if there is none, or if the caller has not looked it up.
+	rollback *rollback.Report
 }
 
 func rolloutEncryptionContext(id string) string { return store.RolloutSecretPrefix + id }

@@ -27,6 +27,9 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 		return signals, fmt.Errorf("the database is busy with other rollouts: %w", ctx.Err())
 	}
 	signals.ProgressSaveDelay = e.groups.capacity.progressSaveDelay()
+	if err := e.prepareRollback(ctx, a.State); err != nil {
+		return signals, err
+	}
 	if err := e.updateDesiredState(ctx, a.State); err != nil {
 		return signals, err
 	}

@@ -28,7 +28,7 @@ func (g *Groups) newExecution(ctx context.Context, r rolloutRequest) *execution 
 		},
 		detail: rolloutDetail{
 			ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{}, Members: map[string]*memberDetail{},
-			Values: r.values,
+			Values: r.values, AutoRollback: r.spec.AutoRollback, Caller: caller,
 		},
 	}
 }
@@ -66,7 +66,16 @@ func (e *execution) start(ctx context.Context) (executionResult, error) {
 	if reason := e.groups.stopReason(ctx, e.spec.Name, nil, true); reason != "" {
 		m.Stop(reason)
 	}
-	return e.runStateMachine(ctx, m)
+	return e.runToEnd(ctx, m)
+}
+
+// runToEnd runs the state machine, and then the automatic rollback if the rollout has stopped.
+func (e *execution) runToEnd(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	res, err := e.runStateMachine(ctx, m)
+	if err != nil {
+		return res, err
+	}
+	return e.rollBackIfStopped(ctx, res)
 }
 
 // selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
@@ -244,9 +253,9 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 		return executionResult{}, err
 	}
 	if !r.isUnfinished() {
-		return executionResult{state: r.state, errorMessage: r.summary.Error, warnings: r.summary.Warnings,
-				outputs: outputs},
-			nil
+		e.detail.AutoRollback = r.detail.AutoRollback
+		return e.rollBackIfStopped(ctx, executionResult{state: r.state, errorMessage: r.summary.Error,
+			warnings: r.summary.Warnings, outputs: outputs})
 	}
 	e.journalRow, e.excludedMembers, e.inJournal = r.row, r.summary.ExcludedMembers, true
 	e.outputs, e.outputsSaved = outputs, outputs != nil
@@ -268,7 +277,7 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 		e.groups.Log.Warn("resuming a rollout that was interrupted", "group", e.spec.Name, "rollout", e.id,
 			"change", r.row.Verb+" "+r.row.Target, "wavesStarted", r.state.StartedWaveCount)
 	}
-	return e.runStateMachine(ctx, rollout.Resume(time.Now(), e.machineConfig(), r.state))
+	return e.runToEnd(ctx, rollout.Resume(time.Now(), e.machineConfig(), r.state))
 }
 
 func (e *execution) machineConfig() rollout.Config {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -26,6 +28,8 @@ type RolloutStatus struct {
 	Members []rollout.Member
 	// Diff is the result of the preflight. It is nil if no dry run was started.
 	Diff *diff.Report
+	// Rollback is nil unless the rollout has been, is being, or is about to be rolled back.
+	Rollback *rollback.Report
 }
 
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
@@ -44,30 +48,66 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range rows {
-		if row.Group != group {
-			continue
+	if id != "" && len(rows) == 1 && decodeRollback(rows[0]) != nil { // A rollback is shown as a part of its rollout.
+		if rows, err = g.Journal.FindRollout(ctx, decodeRollback(rows[0]).RolloutID); err != nil {
+			return nil, err
 		}
+	}
+	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
+		return row.Group != group || row.Verb == store.RollbackVerb
+	})
+	rollbacks, err := g.findRollbacksOrPending(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
 		row.EncryptedDetail = nil
 		r, err := g.decodeRecord(ctx, row)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, RolloutStatus{
-			ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
-			ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
-			UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
-			Members: r.state.Members, Diff: r.summary.Diff,
-		})
+		r.rollback = rollbacks[row.ID]
+		list = append(list, r.status())
 	}
 	return list, nil
+}
+
+// findRollbacksOrPending is like findRollbacks, but also returns the automatic rollbacks that are about to start.
+func (g *Groups) findRollbacksOrPending(ctx context.Context, rows []store.Rollout) (map[string]*rollback.Report,
+	error) {
+	reports := map[string]*rollback.Report{}
+	// Read the pending rollbacks first, so that a rollback that starts between the two queries is not missed.
+	if slices.ContainsFunc(rows, needsRollback) {
+		pending, err := g.Rollbacks.PendingRollbacks(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range pending {
+			if needsRollback(row) {
+				reports[row.ID] = &rollback.Report{RolloutID: row.ID, State: rollback.Pending, IsAutomatic: true}
+			}
+		}
+	}
+	started, err := g.findRollbacks(ctx, rows)
+	maps.Copy(reports, started)
+	return reports, err
+}
+
+func (r *journalRecord) status() RolloutStatus {
+	row := r.row
+	return RolloutStatus{
+		ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
+		ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
+		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
+		Members: r.state.Members, Diff: r.summary.Diff, Rollback: r.rollback,
+	}
 }
 
 // statusReason returns one line that explains why a rollout did not succeed, or what it is waiting for.
 func (r *journalRecord) statusReason() string {
 	switch {
 	case r.row.State == stateInterrupted:
-		return "its bridge or Clouddriver stopped, and nothing resumed the rollout"
+		return interruptedReason
 	case r.isUnfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
 	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
@@ -80,7 +120,8 @@ func (r *journalRecord) statusReason() string {
 	return summary
 }
 
-// Abort requests a stop of a group's running rollouts, or only of the rollout with the given ID. It returns their IDs.
+// Abort requests a stop of a group's running rollouts and rollbacks, or only of those of the rollout with the given ID.
+// It returns the IDs of the rollouts.
 func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []string, err error) {
 	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
@@ -91,11 +132,18 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []stri
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range slices.DeleteFunc(rows, func(row store.Rollout) bool { return id != "" && row.ID != id }) {
+	for _, row := range rows {
+		rolloutID := row.ID
+		if report := decodeRollback(row); report != nil {
+			rolloutID = report.RolloutID
+		}
+		if id != "" && rolloutID != id {
+			continue
+		}
 		if err := g.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
 			return ids, err
 		}
-		ids = append(ids, row.ID)
+		ids = append(ids, rolloutID)
 	}
 	return ids, nil
 }

@@ -7728,7 +7728,9 @@ type Rollout struct {
 	WithoutWave []*Rollout_Member `protobuf:"bytes,12,rep,name=without_wave,json=withoutWave,proto3" json:"without_wave,omitempty"`
 	// What the rollout changes, as its preflight found. Every role can read it, so it hides most values, including
 	// ConfigMap data and environment variables. Unset if no dry run was started.
-	Diff          *Diff `protobuf:"bytes,13,opt,name=diff,proto3" json:"diff,omitempty"`
+	Diff *Diff `protobuf:"bytes,13,opt,name=diff,proto3" json:"diff,omitempty"`
+	// The latest rollback of this rollout, if any. A rollback does not change state.
+	Rollback      *Rollback `protobuf:"bytes,14,opt,name=rollback,proto3" json:"rollback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7850,6 +7852,13 @@ func (x *Rollout) GetWithoutWave() []*Rollout_Member {
 func (x *Rollout) GetDiff() *Diff {
 	if x != nil {
 		return x.Diff
+	}
+	return nil
+}
+
+func (x *Rollout) GetRollback() *Rollback {
+	if x != nil {
+		return x.Rollback
 	}
 	return nil
 }
@@ -8257,6 +8266,207 @@ func (x *AbortRolloutsResponse) GetIds() []string {
 	return nil
 }
 
+type RollBackRolloutRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The ID of the rollout. If empty, the group's newest rollout that changed something.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// Report what the rollback would do, and validate it in each member, without changing anything.
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Roll back the other members even if the previous state of some members is missing.
+	AllowPartial  bool `protobuf:"varint,4,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollBackRolloutRequest) Reset() {
+	*x = RollBackRolloutRequest{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollBackRolloutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollBackRolloutRequest) ProtoMessage() {}
+
+func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
+func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *RollBackRolloutRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *RollBackRolloutRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RollBackRolloutRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RollBackRolloutRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
+type RollBackRolloutResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The rollout, with the result in its rollback field.
+	Rollout       *Rollout `protobuf:"bytes,1,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollBackRolloutResponse) Reset() {
+	*x = RollBackRolloutResponse{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollBackRolloutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollBackRolloutResponse) ProtoMessage() {}
+
+func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
+func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *RollBackRolloutResponse) GetRollout() *Rollout {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
+// Rollback is the return of a rollout's members to their previous state.
+type Rollback struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of:
+	//
+	//	pending     an automatic rollback is about to start
+	//	running
+	//	complete    every changed member was restored
+	//	incomplete  at least one resource was not restored
+	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// One line, such as "rolled back 2 of 3 clusters".
+	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Whether the group's autoRollback setting started the rollback.
+	Automatic     bool               `protobuf:"varint,3,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	User          string             `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Members       []*Rollback_Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rollback) Reset() {
+	*x = Rollback{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rollback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rollback) ProtoMessage() {}
+
+func (x *Rollback) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
+func (*Rollback) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *Rollback) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Rollback) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Rollback) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
+func (x *Rollback) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Rollback) GetMembers() []*Rollback_Member {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
 type ReleaseGroupsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -8265,7 +8475,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8277,7 +8487,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8290,7 +8500,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 type ReleaseGroupsResponse struct {
@@ -8301,7 +8511,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8313,7 +8523,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8326,7 +8536,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 type Group struct {
@@ -8349,7 +8559,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8361,7 +8571,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8374,7 +8584,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Group) GetName() string {
@@ -8440,7 +8650,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8452,7 +8662,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8513,7 +8723,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8525,7 +8735,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8587,7 +8797,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +8809,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8643,7 +8853,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8655,7 +8865,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8701,7 +8911,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8713,7 +8923,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8751,7 +8961,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8763,7 +8973,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8821,7 +9031,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +9043,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8898,7 +9108,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8910,7 +9120,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9209,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9011,7 +9221,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,6 +9293,153 @@ func (x *Diff_Change) GetManager() string {
 	return ""
 }
 
+type Rollback_Member struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// One of pending, restored, unhealthy (restored, but a workload did not become healthy), not restored.
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// Why the member is unhealthy, or why none of its resources could be restored.
+	Reason        string               `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Resources     []*Rollback_Resource `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rollback_Member) Reset() {
+	*x = Rollback_Member{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rollback_Member) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rollback_Member) ProtoMessage() {}
+
+func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
+func (*Rollback_Member) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 0}
+}
+
+func (x *Rollback_Member) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Rollback_Member) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Rollback_Member) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Rollback_Member) GetResources() []*Rollback_Resource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+type Rollback_Resource struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// One of restored, removed, kept (it holds data, is in use, or is a Job), changed (it has a newer change), failed.
+	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rollback_Resource) Reset() {
+	*x = Rollback_Resource{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rollback_Resource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rollback_Resource) ProtoMessage() {}
+
+func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
+func (*Rollback_Resource) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 1}
+}
+
+func (x *Rollback_Resource) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Rollback_Resource) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Rollback_Resource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Rollback_Resource) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Rollback_Resource) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type Group_Last struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "apply" and "shop/Deployment storefront-web".
@@ -9093,14 +9450,16 @@ type Group_Last struct {
 	// One of running, complete, partial, refused, stopped or interrupted.
 	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// The result of each member that has finished. An empty value means that the member has the change.
-	Accounts      map[string]string `protobuf:"bytes,6,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Accounts map[string]string `protobuf:"bytes,6,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The summary of the rollout's rollback, if any.
+	Rollback      string `protobuf:"bytes,7,opt,name=rollback,proto3" json:"rollback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9112,7 +9471,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9125,7 +9484,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -9170,6 +9529,13 @@ func (x *Group_Last) GetAccounts() map[string]string {
 	return nil
 }
 
+func (x *Group_Last) GetRollback() string {
+	if x != nil {
+		return x.Rollback
+	}
+	return ""
+}
+
 type Group_Wave struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -9179,7 +9545,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9191,7 +9557,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9204,7 +9570,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -9813,7 +10179,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"N\n" +
 	"\x14ListRolloutsResponse\x126\n" +
-	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\x82\x05\n" +
+	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\xbb\x05\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -9828,7 +10194,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\tR\x06reason\x125\n" +
 	"\x05waves\x18\v \x03(\v2\x1f.fairlead.admin.v1.Rollout.WaveR\x05waves\x12D\n" +
 	"\fwithout_wave\x18\f \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\vwithoutWave\x12+\n" +
-	"\x04diff\x18\r \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\x1aC\n" +
+	"\x04diff\x18\r \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\x127\n" +
+	"\brollback\x18\x0e \x01(\v2\x1b.fairlead.admin.v1.RollbackR\brollback\x1aC\n" +
 	"\x04Wave\x12;\n" +
 	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x1aj\n" +
 	"\x06Member\x12\x18\n" +
@@ -9884,9 +10251,33 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\")\n" +
 	"\x15AbortRolloutsResponse\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\tR\x03ids\"\x16\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\"|\n" +
+	"\x16RollBackRolloutRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12#\n" +
+	"\rallow_partial\x18\x04 \x01(\bR\fallowPartial\"O\n" +
+	"\x17RollBackRolloutResponse\x124\n" +
+	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xc1\x03\n" +
+	"\bRollback\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x18\n" +
+	"\asummary\x18\x02 \x01(\tR\asummary\x12\x1c\n" +
+	"\tautomatic\x18\x03 \x01(\bR\tautomatic\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12<\n" +
+	"\amembers\x18\x05 \x03(\v2\".fairlead.admin.v1.Rollback.MemberR\amembers\x1a\x94\x01\n" +
+	"\x06Member\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12B\n" +
+	"\tresources\x18\x04 \x03(\v2$.fairlead.admin.v1.Rollback.ResourceR\tresources\x1a~\n" +
+	"\bResource\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x16\n" +
 	"\x14ReleaseGroupsRequest\"\x17\n" +
-	"\x15ReleaseGroupsResponse\"\xc0\x04\n" +
+	"\x15ReleaseGroupsResponse\"\xdc\x04\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x05waves\x18\x02 \x03(\v2\x1d.fairlead.admin.v1.Group.WaveR\x05waves\x12\x18\n" +
@@ -9896,19 +10287,20 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"definition\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x120\n" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x121\n" +
-	"\x04last\x18\a \x01(\v2\x1d.fairlead.admin.v1.Group.LastR\x04last\x1a\x94\x02\n" +
+	"\x04last\x18\a \x01(\v2\x1d.fairlead.admin.v1.Group.LastR\x04last\x1a\xb0\x02\n" +
 	"\x04Last\x12\x12\n" +
 	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x120\n" +
 	"\x05began\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05began\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12G\n" +
-	"\baccounts\x18\x06 \x03(\v2+.fairlead.admin.v1.Group.Last.AccountsEntryR\baccounts\x1a;\n" +
+	"\baccounts\x18\x06 \x03(\v2+.fairlead.admin.v1.Group.Last.AccountsEntryR\baccounts\x12\x1a\n" +
+	"\brollback\x18\a \x01(\tR\brollback\x1a;\n" +
 	"\rAccountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\"\n" +
 	"\x04Wave\x12\x1a\n" +
-	"\baccounts\x18\x01 \x03(\tR\baccounts2\xd7$\n" +
+	"\baccounts\x18\x01 \x03(\tR\baccounts2\xc1%\n" +
 	"\fAdminService\x12V\n" +
 	"\tGetStatus\x12#.fairlead.admin.v1.GetStatusRequest\x1a$.fairlead.admin.v1.GetStatusResponse\x12_\n" +
 	"\fListAccounts\x12&.fairlead.admin.v1.ListAccountsRequest\x1a'.fairlead.admin.v1.ListAccountsResponse\x12Y\n" +
@@ -9961,7 +10353,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\vDeleteGroup\x12%.fairlead.admin.v1.DeleteGroupRequest\x1a&.fairlead.admin.v1.DeleteGroupResponse\x12V\n" +
 	"\tSyncGroup\x12#.fairlead.admin.v1.SyncGroupRequest\x1a$.fairlead.admin.v1.SyncGroupResponse\x12_\n" +
 	"\fListRollouts\x12&.fairlead.admin.v1.ListRolloutsRequest\x1a'.fairlead.admin.v1.ListRolloutsResponse\x12b\n" +
-	"\rAbortRollouts\x12'.fairlead.admin.v1.AbortRolloutsRequest\x1a(.fairlead.admin.v1.AbortRolloutsResponseBBZ@github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1;adminv1b\x06proto3"
+	"\rAbortRollouts\x12'.fairlead.admin.v1.AbortRolloutsRequest\x1a(.fairlead.admin.v1.AbortRolloutsResponse\x12h\n" +
+	"\x0fRollBackRollout\x12).fairlead.admin.v1.RollBackRolloutRequest\x1a*.fairlead.admin.v1.RollBackRolloutResponseBBZ@github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_fairlead_admin_v1_admin_proto_rawDescOnce sync.Once
@@ -9976,7 +10369,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 146)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 151)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*GetStatusRequest)(nil),               // 1: fairlead.admin.v1.GetStatusRequest
@@ -10104,84 +10497,89 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*GetGroupDriftResponse)(nil),          // 123: fairlead.admin.v1.GetGroupDriftResponse
 	(*AbortRolloutsRequest)(nil),           // 124: fairlead.admin.v1.AbortRolloutsRequest
 	(*AbortRolloutsResponse)(nil),          // 125: fairlead.admin.v1.AbortRolloutsResponse
-	(*ReleaseGroupsRequest)(nil),           // 126: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 127: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 128: fairlead.admin.v1.Group
-	nil,                                    // 129: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 130: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 131: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 132: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 133: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 134: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 135: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 136: fairlead.admin.v1.ListGroupValuesResponse.Value
-	(*SyncGroupResponse_Account)(nil),      // 137: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 138: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 139: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 140: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 141: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 142: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 143: fairlead.admin.v1.Diff.Change
-	(*Group_Last)(nil),                     // 144: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 145: fairlead.admin.v1.Group.Wave
-	nil,                                    // 146: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 147: google.protobuf.Timestamp
+	(*RollBackRolloutRequest)(nil),         // 126: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 127: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 128: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 129: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 130: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 131: fairlead.admin.v1.Group
+	nil,                                    // 132: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 133: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 134: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 135: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 136: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 137: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 138: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 139: fairlead.admin.v1.ListGroupValuesResponse.Value
+	(*SyncGroupResponse_Account)(nil),      // 140: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 141: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 142: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 143: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 144: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 145: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 146: fairlead.admin.v1.Diff.Change
+	(*Rollback_Member)(nil),                // 147: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 148: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 149: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 150: fairlead.admin.v1.Group.Wave
+	nil,                                    // 151: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 152: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	147, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	152, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	4,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	3,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	147, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	147, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	152, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	152, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	7,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	147, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	152, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	10,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	147, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	147, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	152, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	152, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	14,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
 	97,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	129, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	147, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	132, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	152, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	11,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	10,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	14,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	147, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	152, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	14,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	147, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	152, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	19,  // 20: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	32,  // 21: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
 	11,  // 22: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	37,  // 23: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	147, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	147, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	147, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	152, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	152, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	152, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
 	44,  // 27: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	147, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	152, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
 	49,  // 29: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	130, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	147, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	133, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	152, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
 	52,  // 32: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	147, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	147, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	147, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	147, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	147, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	152, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	152, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	152, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	152, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	152, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
 	55,  // 38: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	147, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	131, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	152, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	134, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
 	63,  // 41: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
 	62,  // 42: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	147, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	132, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	133, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	147, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	147, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	152, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	135, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	136, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	152, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	152, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
 	66,  // 48: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	63,  // 49: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
 	66,  // 50: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	72,  // 51: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	134, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	135, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	137, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	138, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
 	71,  // 54: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
 	75,  // 55: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
 	14,  // 56: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
@@ -10190,141 +10588,147 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	79,  // 59: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	79,  // 60: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	84,  // 61: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	147, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	152, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
 	85,  // 63: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	147, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	152, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
 	88,  // 65: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	147, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	152, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
 	91,  // 67: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
 	94,  // 68: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	147, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	147, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	152, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	152, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
 	97,  // 71: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	147, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	147, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	147, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	128, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	136, // 76: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	137, // 77: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	152, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	152, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	152, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	131, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	139, // 76: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	140, // 77: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
 	118, // 78: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	147, // 79: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	147, // 80: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	139, // 81: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	140, // 82: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	152, // 79: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	152, // 80: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	142, // 81: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	143, // 82: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
 	119, // 83: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	141, // 84: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	142, // 85: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	119, // 86: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	119, // 87: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	145, // 88: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	147, // 89: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	144, // 90: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	0,   // 91: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	138, // 92: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	140, // 93: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	142, // 94: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	143, // 95: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	147, // 96: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	146, // 97: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	1,   // 98: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	8,   // 99: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	12,  // 100: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	5,   // 101: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	24,  // 102: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	26,  // 103: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	22,  // 104: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	28,  // 105: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	30,  // 106: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	33,  // 107: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	35,  // 108: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	38,  // 109: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	40,  // 110: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	42,  // 111: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	45,  // 112: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	47,  // 113: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	50,  // 114: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	53,  // 115: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	60,  // 116: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	64,  // 117: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	67,  // 118: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	73,  // 119: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	77,  // 120: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	80,  // 121: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	82,  // 122: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	69,  // 123: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	56,  // 124: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	58,  // 125: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	15,  // 126: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	17,  // 127: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	20,  // 128: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	86,  // 129: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	89,  // 130: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	92,  // 131: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	95,  // 132: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	98,  // 133: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	100, // 134: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	102, // 135: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	104, // 136: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	106, // 137: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	108, // 138: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	126, // 139: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	110, // 140: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	112, // 141: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	114, // 142: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	116, // 143: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	124, // 144: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	2,   // 145: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	9,   // 146: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	13,  // 147: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	6,   // 148: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	25,  // 149: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	27,  // 150: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	23,  // 151: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	29,  // 152: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	31,  // 153: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	34,  // 154: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	36,  // 155: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	39,  // 156: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	41,  // 157: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	43,  // 158: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	46,  // 159: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	48,  // 160: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	51,  // 161: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	54,  // 162: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	61,  // 163: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	65,  // 164: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	68,  // 165: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	74,  // 166: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	78,  // 167: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	81,  // 168: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	83,  // 169: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	70,  // 170: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	57,  // 171: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	59,  // 172: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	16,  // 173: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	18,  // 174: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	21,  // 175: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	87,  // 176: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	90,  // 177: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	93,  // 178: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	96,  // 179: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	99,  // 180: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	101, // 181: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	103, // 182: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	105, // 183: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	107, // 184: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	109, // 185: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	127, // 186: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	111, // 187: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	113, // 188: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	115, // 189: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	117, // 190: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	125, // 191: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	145, // [145:192] is the sub-list for method output_type
-	98,  // [98:145] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	128, // 84: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	144, // 85: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	145, // 86: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	119, // 87: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	119, // 88: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	118, // 89: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	147, // 90: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	150, // 91: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	152, // 92: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	149, // 93: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	0,   // 94: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	141, // 95: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	143, // 96: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	145, // 97: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	146, // 98: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	148, // 99: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	152, // 100: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	151, // 101: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	1,   // 102: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	8,   // 103: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	12,  // 104: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	5,   // 105: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	24,  // 106: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	26,  // 107: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	22,  // 108: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	28,  // 109: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	30,  // 110: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	33,  // 111: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	35,  // 112: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	38,  // 113: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	40,  // 114: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	42,  // 115: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	45,  // 116: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	47,  // 117: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	50,  // 118: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	53,  // 119: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	60,  // 120: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	64,  // 121: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	67,  // 122: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	73,  // 123: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	77,  // 124: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	80,  // 125: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	82,  // 126: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	69,  // 127: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	56,  // 128: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	58,  // 129: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	15,  // 130: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	17,  // 131: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	20,  // 132: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	86,  // 133: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	89,  // 134: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	92,  // 135: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	95,  // 136: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	98,  // 137: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	100, // 138: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	102, // 139: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	104, // 140: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	106, // 141: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	108, // 142: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	129, // 143: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	110, // 144: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	112, // 145: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	114, // 146: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	116, // 147: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	124, // 148: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	126, // 149: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	2,   // 150: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	9,   // 151: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	13,  // 152: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	6,   // 153: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	25,  // 154: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	27,  // 155: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	23,  // 156: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	29,  // 157: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	31,  // 158: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	34,  // 159: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	36,  // 160: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	39,  // 161: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	41,  // 162: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	43,  // 163: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	46,  // 164: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	48,  // 165: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	51,  // 166: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	54,  // 167: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	61,  // 168: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	65,  // 169: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	68,  // 170: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	74,  // 171: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	78,  // 172: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	81,  // 173: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	83,  // 174: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	70,  // 175: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	57,  // 176: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	59,  // 177: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	16,  // 178: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	18,  // 179: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	21,  // 180: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	87,  // 181: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	90,  // 182: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	93,  // 183: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	96,  // 184: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	99,  // 185: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	101, // 186: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	103, // 187: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	105, // 188: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	107, // 189: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	109, // 190: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	130, // 191: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	111, // 192: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	113, // 193: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	115, // 194: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	117, // 195: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	125, // 196: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	127, // 197: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	150, // [150:198] is the sub-list for method output_type
+	102, // [102:150] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -10343,7 +10747,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   146,
+			NumMessages:   151,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -5975,8 +5975,12 @@ type Delete struct {
 	// A negative value selects the object's default.
 	GracePeriodSeconds int64 `protobuf:"zigzag64,7,opt,name=grace_period_seconds,json=gracePeriodSeconds,proto3" json:"grace_period_seconds,omitempty"`
 	Wait               bool  `protobuf:"varint,8,opt,name=wait,proto3" json:"wait,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// If set, the API server deletes the named object only if it still has this UID and this resourceVersion, and fails
+	// with Conflict otherwise. Agents of 0.2.0 and earlier ignore both fields.
+	Uid             string `protobuf:"bytes,9,opt,name=uid,proto3" json:"uid,omitempty"`
+	ResourceVersion string `protobuf:"bytes,10,opt,name=resource_version,json=resourceVersion,proto3" json:"resource_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Delete) Reset() {
@@ -6063,6 +6067,20 @@ func (x *Delete) GetWait() bool {
 		return x.Wait
 	}
 	return false
+}
+
+func (x *Delete) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
+func (x *Delete) GetResourceVersion() string {
+	if x != nil {
+		return x.ResourceVersion
+	}
+	return ""
 }
 
 // Logs is "logs POD [-c C]" or "logs KIND/NAME [-c C]". Output: the streamed log lines.
@@ -7110,7 +7128,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\tmanifests\x18\x01 \x01(\fR\tmanifests\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12#\n" +
 	"\rfield_manager\x18\x03 \x01(\tR\ffieldManager\x12!\n" +
-	"\fchange_cause\x18\x04 \x01(\tR\vchangeCause\"\xff\x01\n" +
+	"\fchange_cause\x18\x04 \x01(\tR\vchangeCause\"\xbc\x02\n" +
 	"\x06Delete\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -7119,7 +7137,10 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\x12\x18\n" +
 	"\acascade\x18\x06 \x01(\tR\acascade\x120\n" +
 	"\x14grace_period_seconds\x18\a \x01(\x12R\x12gracePeriodSeconds\x12\x12\n" +
-	"\x04wait\x18\b \x01(\bR\x04wait\"\xe5\x02\n" +
+	"\x04wait\x18\b \x01(\bR\x04wait\x12\x10\n" +
+	"\x03uid\x18\t \x01(\tR\x03uid\x12)\n" +
+	"\x10resource_version\x18\n" +
+	" \x01(\tR\x0fresourceVersion\"\xe5\x02\n" +
 	"\x04Logs\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +

@@ -164,6 +164,9 @@ const (
 	// AdminServiceAbortRolloutsProcedure is the fully-qualified name of the AdminService's
 	// AbortRollouts RPC.
 	AdminServiceAbortRolloutsProcedure = "/fairlead.admin.v1.AdminService/AbortRollouts"
+	// AdminServiceRollBackRolloutProcedure is the fully-qualified name of the AdminService's
+	// RollBackRollout RPC.
+	AdminServiceRollBackRolloutProcedure = "/fairlead.admin.v1.AdminService/RollBackRollout"
 )
 
 // AdminServiceClient is a client for the fairlead.admin.v1.AdminService service.
@@ -282,9 +285,12 @@ type AdminServiceClient interface {
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
-	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the
-	// same permissions as SetGroup.
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it, unless the
+	// group has autoRollback. It also stops running rollbacks. It requires the same permissions as SetGroup.
 	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
+	// RollBackRollout returns the members that a rollout changed to their previous state, and waits for the result. The
+	// rollback continues if the caller disconnects. It requires the same permissions as SetGroup.
+	RollBackRollout(context.Context, *connect.Request[v1.RollBackRolloutRequest]) (*connect.Response[v1.RollBackRolloutResponse], error)
 }
 
 // NewAdminServiceClient constructs a client for the fairlead.admin.v1.AdminService service. By
@@ -580,6 +586,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("AbortRollouts")),
 			connect.WithClientOptions(opts...),
 		),
+		rollBackRollout: connect.NewClient[v1.RollBackRolloutRequest, v1.RollBackRolloutResponse](
+			httpClient,
+			baseURL+AdminServiceRollBackRolloutProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("RollBackRollout")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -632,6 +644,7 @@ type adminServiceClient struct {
 	syncGroup              *connect.Client[v1.SyncGroupRequest, v1.SyncGroupResponse]
 	listRollouts           *connect.Client[v1.ListRolloutsRequest, v1.ListRolloutsResponse]
 	abortRollouts          *connect.Client[v1.AbortRolloutsRequest, v1.AbortRolloutsResponse]
+	rollBackRollout        *connect.Client[v1.RollBackRolloutRequest, v1.RollBackRolloutResponse]
 }
 
 // GetStatus calls fairlead.admin.v1.AdminService.GetStatus.
@@ -869,6 +882,11 @@ func (c *adminServiceClient) AbortRollouts(ctx context.Context, req *connect.Req
 	return c.abortRollouts.CallUnary(ctx, req)
 }
 
+// RollBackRollout calls fairlead.admin.v1.AdminService.RollBackRollout.
+func (c *adminServiceClient) RollBackRollout(ctx context.Context, req *connect.Request[v1.RollBackRolloutRequest]) (*connect.Response[v1.RollBackRolloutResponse], error) {
+	return c.rollBackRollout.CallUnary(ctx, req)
+}
+
 // AdminServiceHandler is an implementation of the fairlead.admin.v1.AdminService service.
 type AdminServiceHandler interface {
 	// GetStatus returns the status of this bridge.
@@ -985,9 +1003,12 @@ type AdminServiceHandler interface {
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
-	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it. It requires the
-	// same permissions as SetGroup.
+	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it, unless the
+	// group has autoRollback. It also stops running rollbacks. It requires the same permissions as SetGroup.
 	AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error)
+	// RollBackRollout returns the members that a rollout changed to their previous state, and waits for the result. The
+	// rollback continues if the caller disconnects. It requires the same permissions as SetGroup.
+	RollBackRollout(context.Context, *connect.Request[v1.RollBackRolloutRequest]) (*connect.Response[v1.RollBackRolloutResponse], error)
 }
 
 // NewAdminServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -1279,6 +1300,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("AbortRollouts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceRollBackRolloutHandler := connect.NewUnaryHandler(
+		AdminServiceRollBackRolloutProcedure,
+		svc.RollBackRollout,
+		connect.WithSchema(adminServiceMethods.ByName("RollBackRollout")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/fairlead.admin.v1.AdminService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AdminServiceGetStatusProcedure:
@@ -1375,6 +1402,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceListRolloutsHandler.ServeHTTP(w, r)
 		case AdminServiceAbortRolloutsProcedure:
 			adminServiceAbortRolloutsHandler.ServeHTTP(w, r)
+		case AdminServiceRollBackRolloutProcedure:
+			adminServiceRollBackRolloutHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -1570,4 +1599,8 @@ func (UnimplementedAdminServiceHandler) ListRollouts(context.Context, *connect.R
 
 func (UnimplementedAdminServiceHandler) AbortRollouts(context.Context, *connect.Request[v1.AbortRolloutsRequest]) (*connect.Response[v1.AbortRolloutsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AbortRollouts is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) RollBackRollout(context.Context, *connect.Request[v1.RollBackRolloutRequest]) (*connect.Response[v1.RollBackRolloutResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.RollBackRollout is not implemented"))
 }

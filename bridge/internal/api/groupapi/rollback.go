@@ -1,0 +1,48 @@
+package groupapi
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// RollBackRollout returns the members that a rollout changed to their previous state.
+func (g *GroupsHandler) RollBackRollout(ctx context.Context,
+	r *connect.Request[adminv1.RollBackRolloutRequest]) (*connect.Response[adminv1.RollBackRolloutResponse], error) {
+	m := r.Msg
+	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
+		return nil, err
+	}
+	caller := admin.CallerFromContext(ctx)
+	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	status, err := g.Groups.RollBack(ctx, m.GetGroup(),
+		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial()})
+	if err != nil {
+		return nil, rolloutError(err)
+	}
+	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: rolloutToProto(status)}), nil
+}
+
+func rollbackToProto(report *rollback.Report) *adminv1.Rollback {
+	if report == nil {
+		return nil
+	}
+	message := &adminv1.Rollback{State: string(report.State), Summary: report.Summary(), Automatic: report.IsAutomatic,
+		User: report.User}
+	for _, m := range report.Members {
+		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason}
+		for _, o := range m.Objects {
+			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: plan.NormalizeKind(o.Ref.Kind),
+				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason})
+		}
+		message.Members = append(message.Members, member)
+	}
+	return message
+}

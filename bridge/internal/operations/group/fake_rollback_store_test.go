@@ -1,0 +1,79 @@
+package group
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file implements RollbackStore with the fake database.
+
+func (b *fakeBridge) PutPreviousStates(ctx context.Context, states []store.PreviousState) error {
+	return b.query(ctx, "PutPrevious", func() {
+		for _, p := range states {
+			if existing, found := b.previous[p.SecretName()]; !found || existing.Writer == p.Writer {
+				b.previous[p.SecretName()] = p
+			}
+		}
+	})
+}
+
+func (b *fakeBridge) PreviousStates(ctx context.Context, id, account string) (list []store.PreviousState, err error) {
+	err = b.query(ctx, "Previous", func() {
+		for _, part := range []store.StatePart{store.BeforeChange, store.AfterChange} {
+			if p, found := b.previous[store.PreviousState{RolloutID: id, Account: account,
+				Part: part}.SecretName()]; found {
+				list = append(list, p)
+			}
+		}
+	})
+	return list, err
+}
+
+func (*fakeBridge) PrunePreviousStates(context.Context, time.Duration, time.Duration, int64) error {
+	return nil
+}
+
+func (b *fakeBridge) PendingRollbacks(ctx context.Context) ([]store.Rollout, error) {
+	return b.rows(ctx, "Pending", func(r *journalRow) bool {
+		return r.State != "running" && b.previous[store.PreviousState{RolloutID: r.ID}.SecretName()].RollbackPending
+	})
+}
+
+func (b *fakeBridge) ClearPendingRollback(ctx context.Context, id string) error {
+	return b.query(ctx, "Clear", func() {
+		if p, found := b.previous[store.PreviousState{RolloutID: id}.SecretName()]; found {
+			p.RollbackPending = false
+			b.previous[p.SecretName()] = p
+		}
+	})
+}
+
+func (b *fakeBridge) OrphanedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error) {
+	return b.rows(ctx, "Orphaned", func(r *journalRow) bool {
+		return r.Verb == store.RollbackVerb && r.isUnfinished() && time.Since(r.updatedAt) > timeout
+	})
+}
+
+func (b *fakeBridge) RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error) {
+	return b.rows(ctx, "ByID", func(r *journalRow) bool { return slices.Contains(ids, r.ID) })
+}
+
+func (b *fakeBridge) ReopenRollback(ctx context.Context, c store.Rollout, previousOwner string) (bool, error) {
+	return b.update(ctx, "Reopen", c.ID, previousOwner, func(r *journalRow) bool {
+		c.StartedAt = r.StartedAt
+		r.Rollout = c
+		return true
+	})
+}
+
+func (b *fakeBridge) FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error) {
+	list, err := b.GroupObjects(ctx, group, 0)
+	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return !slices.Contains(keys, o.Object) }), err
+}
+
+func (b *fakeBridge) RestoreGroupObject(ctx context.Context, o store.GroupObject) error {
+	return b.query(ctx, "Restore", func() { b.desired[[2]string{o.Group, o.Object}] = o })
+}

@@ -1,0 +1,112 @@
+package rollback
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+)
+
+// This file has the decisions that depend on other objects in the namespace.
+
+// DependentKinds returns the kinds that must be listed in the object's namespace before the object is deleted.
+func (c Change) DependentKinds() []string {
+	switch {
+	case c.Ref.HasKind("configMap", "secret", "serviceAccount") && c.IsCreation():
+		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job"}
+	case c.Ref.HasKind("statefulSet") || !c.Ref.IsNativeKind():
+		return []string{"persistentVolumeClaim", "statefulSet"}
+	}
+	return nil
+}
+
+// ReasonToKeep returns why a live object must not be deleted, or "" if it may be. others are the objects of the kinds
+// that DependentKinds returned.
+func ReasonToKeep(live plan.Object, others []plan.Object) string {
+	for _, o := range others {
+		switch {
+		case isTerminating(o):
+		case isOwnedBy(o, live) && (holdsData(o.Ref()) || deletesClaims(o, "whenDeleted")):
+			return "deleting it would also delete " + o.Ref().String() + " and its data"
+		case canStartPods(o) && refersTo(o["spec"], "", live.Ref()):
+			return o.Ref().String() + " uses it"
+		}
+	}
+	return ""
+}
+
+// canStartPods reports whether a workload may still start pods from its template. It is false for the ReplicaSets of a
+// Deployment, which follow the Deployment's template.
+func canStartPods(o plan.Object) bool {
+	switch ref := o.Ref(); {
+	case ref.HasKind("replicaSet"):
+		return !hasController(o)
+	case ref.HasKind("job"):
+		return !hasCondition(o, "Complete") && !hasCondition(o, "Failed")
+	}
+	return true
+}
+
+// refersTo reports whether a part of a workload's spec names a ConfigMap, a Secret or a ServiceAccount. field is the
+// name of the field that has the value.
+func refersTo(value any, field string, ref plan.Ref) bool {
+	switch value := value.(type) {
+	case []any:
+		return slices.ContainsFunc(value, func(item any) bool { return refersTo(item, field, ref) })
+	case map[string]any:
+		for name, nested := range value {
+			if name == "name" { // The enclosing field determines the kind, as in configMapKeyRef.name.
+				name = field
+			}
+			if refersTo(nested, name, ref) {
+				return true
+			}
+		}
+	case string:
+		return value == ref.Name && strings.Contains(strings.ToLower(field),
+			strings.ToLower(plan.NormalizeKind(ref.Kind)))
+	}
+	return false
+}
+
+// PodSelector returns the label selector for the pods of a workload. It may match more pods than the workload has.
+func PodSelector(workload plan.Object) string {
+	set, matchLabels := labels.Set{}, workload.NestedObject("spec", "selector", "matchLabels")
+	for name := range matchLabels {
+		set[name] = matchLabels.StringField(name)
+	}
+	return set.String()
+}
+
+// BlockingPods returns the pods that keep a restored StatefulSet from rolling back. The controller waits for a pod to
+// become ready before it replaces the pod, so a broken pod of the rollout's revision must be deleted. See "Forced
+// rollback" in the Kubernetes documentation of StatefulSets.
+func (c Change) BlockingPods(set plan.Object, pods []plan.Object) (blocking []plan.Object) {
+	spec, status := set.NestedObject("spec"), set.NestedObject("status")
+	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
+		intField(status, "observedGeneration") < intField(set.NestedObject("metadata"), "generation") ||
+		!equal(spec["template"], c.before.NestedObject("spec")["template"]) {
+		return nil
+	}
+	previous := c.before.NestedObject("status")
+	goodRevisions := []string{"", status.StringField("updateRevision"), previous.StringField("currentRevision"),
+		previous.StringField("updateRevision")}
+	partition := intField(spec.NestedObject("updateStrategy", "rollingUpdate"), "partition")
+	for _, pod := range pods {
+		ordinal, err := strconv.ParseInt(strings.TrimPrefix(pod.Ref().Name, c.Ref.Name+"-"), 10, 64)
+		if err == nil && ordinal >= partition && isOwnedBy(pod, set) && !isTerminating(pod) &&
+			!hasCondition(pod, "Ready") && !slices.Contains(goodRevisions, pod.Labels()["controller-revision-hash"]) {
+			blocking = append(blocking, pod)
+		}
+	}
+	return blocking
+}
+
+func hasCondition(o plan.Object, name string) bool {
+	return slices.ContainsFunc(Items(o.NestedObject("status"), "conditions"), func(condition plan.Object) bool {
+		return condition.StringField("type") == name && condition.StringField("status") == "True"
+	})
+}

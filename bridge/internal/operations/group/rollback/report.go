@@ -1,0 +1,190 @@
+package rollback
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+// This file defines the result of a rollback. A result is stored unencrypted, so it must not quote a Secret.
+
+// ObjectState is the result of a rollback for one object.
+type ObjectState string
+
+// The states of an object.
+const (
+	// Unchanged means that the rollout did not change the object. Results omit such objects.
+	Unchanged ObjectState = ""
+	Restored  ObjectState = "restored"
+	Removed   ObjectState = "removed"
+	// Kept means that a rollback leaves the object by design, for example because it holds data.
+	Kept ObjectState = "kept"
+	// Changed means that the object has a newer change.
+	Changed ObjectState = "changed"
+	Failed  ObjectState = "failed"
+)
+
+// IsProblem reports whether the object makes a rollback incomplete.
+func (s ObjectState) IsProblem() bool { return s == Changed || s == Failed }
+
+// MemberState is the result of a rollback for one member.
+type MemberState string
+
+// The states of a member.
+const (
+	MemberPending  MemberState = "pending"
+	MemberRestored MemberState = "restored"
+	// MemberUnhealthy means that the member was restored, but a workload did not become healthy in time.
+	MemberUnhealthy   MemberState = "unhealthy"
+	MemberNotRestored MemberState = "not restored"
+)
+
+// State is the state of a whole rollback.
+type State string
+
+// The states of a rollback.
+const (
+	Pending    State = "pending"
+	Running    State = "running"
+	Complete   State = "complete"
+	Incomplete State = "incomplete"
+)
+
+// ObjectResult is what a rollback did with one object.
+type ObjectResult struct {
+	Ref    plan.Ref    `json:"ref"`
+	State  ObjectState `json:"state"`
+	Reason string      `json:"reason,omitempty"`
+}
+
+// MemberResult is what a rollback did in one member.
+type MemberResult struct {
+	Name  string      `json:"name"`
+	State MemberState `json:"state"`
+	// Reason is why the member is unhealthy, or why the rollback could not continue in the member.
+	Reason  string         `json:"reason,omitempty"`
+	Objects []ObjectResult `json:"objects,omitempty"`
+}
+
+// IsRestored reports whether the member has its previous state, whether or not it is healthy.
+func (m MemberResult) IsRestored() bool {
+	return m.State == MemberRestored || m.State == MemberUnhealthy
+}
+
+// Report is the progress or the result of the rollback of one rollout.
+type Report struct {
+	RolloutID   string `json:"rollout"`
+	State       State  `json:"state"`
+	IsAutomatic bool   `json:"automatic,omitempty"`
+	User        string `json:"user,omitempty"`
+	// Members lists the members that the rollout changed.
+	Members []MemberResult `json:"members,omitempty"`
+}
+
+// HasRestored reports whether a member has its previous state. The report may be nil.
+func (r *Report) HasRestored(member string) bool {
+	return r != nil && slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		return m.Name == member && m.IsRestored()
+	})
+}
+
+// CountMembers returns the number of members that are in any of the states.
+func (r *Report) CountMembers(states ...MemberState) (n int) {
+	for _, m := range r.Members {
+		if slices.Contains(states, m.State) {
+			n++
+		}
+	}
+	return n
+}
+
+// Finish sets the final state from the results of the members.
+func (r *Report) Finish() {
+	if r.State = Complete; r.CountMembers(MemberPending, MemberNotRestored) > 0 {
+		r.State = Incomplete
+	}
+}
+
+// Summary returns one line, such as "rolled back 2 of 2 changed clusters".
+func (r *Report) Summary() string {
+	counts := fmt.Sprintf("%d of %d changed clusters", r.CountMembers(MemberRestored, MemberUnhealthy), len(r.Members))
+	var summary string
+	switch r.State {
+	case Pending:
+		return "the rollback is about to start"
+	case Running:
+		return "rolling back: " + counts + " restored"
+	case Complete:
+		summary = "rolled back " + counts
+	default:
+		summary = "rollback incomplete: " + counts + " restored"
+	}
+	if n := r.CountMembers(MemberUnhealthy); n > 0 {
+		summary += fmt.Sprintf(", %d not healthy", n)
+	}
+	return summary
+}
+
+// Message returns the summary, followed by one line for each different result. Members with the same result share a
+// line, and the problems come first.
+func (r *Report) Message() string {
+	var problems, others []rollout.Member
+	add := func(list *[]rollout.Member, member, text string) {
+		*list = append(*list, rollout.Member{Name: member, Problem: rollout.Problem{Reason: text, Summary: text}})
+	}
+	for _, m := range r.Members {
+		switch {
+		case m.State == MemberUnhealthy:
+			add(&problems, m.Name, "restored, but "+m.Reason)
+		case m.Reason != "":
+			add(&problems, m.Name, "not restored ("+m.Reason+")")
+		case len(m.Objects) == 0 && m.IsRestored():
+			add(&others, m.Name, "nothing to restore")
+		}
+		for _, state := range []ObjectState{Restored, Removed} {
+			if names := m.plainObjects(state); names != "" {
+				add(&others, m.Name, string(state)+" "+names)
+			}
+		}
+		for _, o := range m.Objects {
+			switch {
+			case o.State.IsProblem():
+				add(&problems, m.Name, fmt.Sprintf("did not roll back %s (%s)", o.Ref, o.Reason))
+			case o.Reason != "":
+				add(&others, m.Name, fmt.Sprintf("%s %s (%s)", o.State, o.Ref, o.Reason))
+			}
+		}
+	}
+	return r.Summary() + rollout.FormatList(append(rollout.SummarizeReasons(problems),
+		rollout.SummarizeReasons(others)...))
+}
+
+// plainObjects names the objects that are in a state and have no reason. It counts pods instead of naming them, because
+// their names differ between members.
+func (m MemberResult) plainObjects(state ObjectState) string {
+	const maxNames = 5
+	var names []string
+	pods := 0
+	for _, o := range m.Objects {
+		switch {
+		case o.State != state || o.Reason != "":
+		case o.Ref.HasKind("pod") && state == Restored:
+			pods++
+		default:
+			names = append(names, o.Ref.String())
+		}
+	}
+	if len(names) > maxNames {
+		names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
+	}
+	switch {
+	case pods == 1:
+		names = append(names, "1 pod")
+	case pods > 1:
+		names = append(names, fmt.Sprintf("%d pods", pods))
+	}
+	return strings.Join(names, ", ")
+}

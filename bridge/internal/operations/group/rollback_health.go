@@ -1,0 +1,84 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/health"
+)
+
+// This file waits until the restored workloads of one member are healthy.
+
+// unblockTimeout is how long a rollback watches a StatefulSet for blocking pods if the group has no health checks.
+const unblockTimeout = 30 * time.Second
+
+// awaitHealthy returns why a restored workload is not healthy once timeout has passed since startedAt, or "".
+func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Change, startedAt time.Time,
+	timeout time.Duration) string {
+	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
+	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*retryInterval)
+	for deadline := time.Now().Add(remaining); ctx.Err() == nil; {
+		reason := ""
+		for _, c := range changes {
+			if c.RunsPods() && !c.Ref.IsJobOrPod() && r.stateOf(c.Ref) == rollback.Restored &&
+				(timeout > 0 || c.Ref.HasKind("statefulSet")) {
+				reason = cmp.Or(reason, r.unhealthyReason(ctx, c))
+			}
+		}
+		switch expired := !time.Now().Before(deadline); {
+		case reason == "" || expired && timeout == 0:
+			return ""
+		case expired:
+			return "not healthy after " + timeout.String() + ": " + reason
+		}
+		_ = backoff.Sleep(ctx, retryInterval) // The loop checks ctx.
+	}
+	return ""
+}
+
+// unhealthyReason returns why a restored object is not healthy, or "". A failed object does not end the wait, because
+// its status may still describe the pods of the rollout's version.
+func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
+	get, policy := newGet(c.Ref), r.groups.HealthPolicy.For(r.result.Name)
+	get.Diagnose = c.Ref.IsWorkload()
+	live, a := r.groups.getObject(ctx, r.result.Name, get)
+	switch {
+	case !a.ok():
+		return c.Ref.String() + ": " + a.toProblem(nil, !c.Ref.IsNativeKind()).Reason
+	case live == nil:
+		return c.Ref.String() + " was deleted"
+	case !c.Ref.IsWorkload() && !policy.ShouldWaitFor(live) || live.NestedObject("spec")["paused"] == true:
+		return ""
+	}
+	status := policy.Assess(live, a.outcome.GetCauses())
+	if status.State == health.Healthy {
+		return ""
+	}
+	if c.Ref.HasKind("statefulSet") {
+		r.deleteBlockingPods(ctx, c, live)
+	}
+	problem := healthProblem(status, !c.Ref.IsWorkload())
+	return c.Ref.String() + ": " + cmp.Or(problem.Summary, problem.Reason)
+}
+
+// deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It ignores failures, because
+// the
+// next health check tries again and the StatefulSet is reported as unhealthy.
+func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) {
+	pods, _ := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
+		rollback.PodSelector(set))
+	for _, pod := range c.BlockingPods(set, pods) {
+		if r.accessProblem(ctx, c) != "" || r.awaitLease(ctx) != nil {
+			return
+		}
+		if a := r.write(rollback.DeleteOperation(pod, false), false); a.ok() &&
+			r.stateOf(pod.Ref()) == rollback.Unchanged {
+			r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: pod.Ref(), State: rollback.Removed,
+				Reason: "it was not ready and blocked its StatefulSet"})
+		}
+	}
+}

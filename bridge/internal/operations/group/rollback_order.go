@@ -1,0 +1,139 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file keeps a rollback from undoing other rollouts. A rollback never stops a rollout. It commits its claims and
+// then reads those of other rollouts, as described in order.go. If it finds a rollout, it leaves that rollout's objects
+// alone. If a rollout finds the rollback, that rollout stops the rollback and waits.
+
+// findOtherRollouts returns the rollouts of the same objects that are running or have ended since the target started.
+func (r *rollbackRun) findOtherRollouts(ctx context.Context) (others []*journalRecord, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	keys := maps.Clone(r.detail.ClaimedObjects)
+	maps.Copy(keys, r.target.detail.ClaimedObjects)
+	rows, err := r.groups.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(keys)),
+		r.target.row.Age+time.Since(r.startedAt))
+	if err != nil {
+		return nil, err
+	}
+	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
+		return row.ID == r.RolloutID || row.Verb == store.RollbackVerb
+	})
+	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		other, err := r.groups.decodeRecord(ctx, row)
+		if err != nil {
+			return nil, err
+		}
+		// Ignore a repetition of a successful target that changed nothing. It is not a separate change.
+		if !r.target.state.Outcome.Succeeded() || other.isUnfinished() || other.changedAnything() ||
+			!maps.Equal(other.detail.ClaimedObjects, r.target.detail.ClaimedObjects) {
+			other.rollback = rollbacks[row.ID]
+			others = append(others, other)
+		}
+	}
+	return others, nil
+}
+
+// yieldToOtherRollouts excludes the members in which a conflicting rollout is running, and sets newerChanges. The live
+// object does not show every newer change, because another rollout may have deployed the same content.
+func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
+	others, err := r.findOtherRollouts(ctx)
+	if err != nil {
+		return err
+	}
+	r.newerChanges = map[[2]string]string{}
+	superseded, own := map[string]string{}, r.target.detail.ClaimedObjects
+	for _, other := range others {
+		// A running rollout without a recent heartbeat counts too, because it can be resumed without another check.
+		running := other.row.State == string(rollout.Running)
+		conflicts := running && plan.ClaimsConflict(own, other.detail.ClaimedObjects)
+		// A later scale does not replace a deploy. The comparison with the live object preserves its replicas.
+		isNewer := other.row.StartedAt > r.target.row.StartedAt &&
+			(!isScaleVerb(other.row.Verb) || isScaleVerb(r.target.row.Verb))
+		name := fmt.Sprintf("rollout %s (%s %s)", other.row.ID, other.row.Verb, other.row.Target)
+		for _, m := range other.state.Members {
+			succeeded := other.state.Outcome.Succeeded() && m.Changed && m.Phase != rollout.Failed &&
+				!other.rollback.HasRestored(m.Name)
+			if conflicts && m.Wave > 0 {
+				superseded[m.Name] = name + " is changing the same resources"
+			}
+			for key, digest := range other.detail.ClaimedObjects {
+				_, claimed := r.detail.ClaimedObjects[key]
+				if claimed && (running && m.Wave > 0 || succeeded && (isNewer || digest != "" && digest == own[key])) {
+					r.newerChanges[[2]string{m.Name, key}] = name + " also deploys it"
+				}
+			}
+		}
+	}
+	r.forEachPendingMember(func(m *rollback.MemberResult) {
+		if m.Reason = superseded[m.Name]; m.Reason != "" {
+			m.State = rollback.MemberNotRestored
+		}
+	})
+	return r.keepReplacementVersions(ctx)
+}
+
+func isScaleVerb(verb string) bool { return verb == "scale" || verb == "resize server group" }
+
+// keepReplacementVersions keeps a versioned ReplicaSet if a later rollout has changed another of its versions. A
+// blue/green pipeline disables or deletes the old version in a later stage, and the new version is then the only one.
+func (r *rollbackRun) keepReplacementVersions(ctx context.Context) error {
+	// The target has also claimed the name of each versioned object without its version.
+	var versions []string
+	for key := range r.detail.ClaimedObjects {
+		if i := strings.LastIndex(key, "-v"); i > 0 && strings.HasPrefix(key, "replicaset/") {
+			if _, versioned := r.target.detail.ClaimedObjects[key[:i]]; versioned {
+				versions = append(versions, key)
+			}
+		}
+	}
+	if len(versions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := r.groups.Journal.RecentRollouts(ctx, r.row.Group, maxRollbackCandidates)
+	if err != nil {
+		return err
+	}
+	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if row.StartedAt <= r.target.row.StartedAt || row.StartedWaveCount == 0 || row.Verb == store.RollbackVerb ||
+			row.Verb == deployVerb {
+			continue
+		}
+		for _, key := range versions {
+			if prefix := key[strings.LastIndex(key, "/")+1:strings.LastIndex(key, "-v")] + "-v"; !strings.Contains(
+				row.Target, " "+prefix) {
+				continue
+			}
+			for _, member := range r.target.changedMembers() {
+				if !rollbacks[row.ID].HasRestored(member) {
+					r.newerChanges[[2]string{member, key}] = fmt.Sprintf(
+						"roll back the later rollout %s (%s %s) first", row.ID, row.Verb, row.Target)
+				}
+			}
+		}
+	}
+	return nil
+}

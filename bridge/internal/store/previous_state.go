@@ -1,0 +1,169 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// PreviousStateSecretPrefix begins the secret name of a PreviousState.
+const PreviousStateSecretPrefix = "group-previous/"
+
+// previousStateRowOverhead is added to the size of each row, to account for its other columns and its index entries.
+const previousStateRowOverhead = 256
+
+// StatePart distinguishes the two rows that a rollout stores for a member.
+type StatePart int
+
+// The parts of a member's state.
+const (
+	BeforeChange StatePart = iota
+	AfterChange
+)
+
+// PreviousState is a row of fairlead_group_previous. It holds the objects of one member before or after a rollout
+// changed them. The row with an empty Account holds the group's desired state, and is the oldest row of its rollout.
+type PreviousState struct {
+	RolloutID, Group, Account string
+	Part                      StatePart
+	// Writer identifies who stores the row. An existing row is replaced only if it has the same Writer.
+	Writer string
+	// RollbackPending is true if the rollout must be rolled back when it stops. See PendingRollbacks.
+	RollbackPending bool
+	Encrypted       []byte
+}
+
+// SecretName returns the name under which the row's content is encrypted.
+func (p PreviousState) SecretName() string {
+	return PreviousStateSecretPrefix + strconv.Itoa(int(p.Part)) + "/" + p.Account + "/" + p.RolloutID
+}
+
+// PutPreviousStates stores rows with one statement. It keeps an existing row of another writer.
+func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) error {
+	var args []any
+	for _, p := range states {
+		args = append(args, p.RolloutID, p.Account, int(p.Part), p.Group, p.Writer, p.RollbackPending,
+			len(p.Encrypted)+previousStateRowOverhead, p.Encrypted)
+	}
+	insert := statement{text: `INSERT INTO {table} (id, account, part, grp, writer, pending, size, sealed, created)
+ VALUES {list} ON DUPLICATE KEY UPDATE size = IF(writer = VALUES(writer), VALUES(size), size),
+ sealed = IF(writer = VALUES(writer), VALUES(sealed), sealed)`}
+	_, err := s.db.ExecContext(ctx,
+		insert.render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)), args...)
+	if err != nil {
+		return fmt.Errorf("cannot store the previous state: %w", err)
+	}
+	return nil
+}
+
+// PreviousStates returns the rows of one account in a rollout, ordered by part. The query uses the primary key.
+func (s *Store) PreviousStates(ctx context.Context, id, account string) (list []PreviousState, err error) {
+	err = s.eachRow(ctx, `SELECT part, grp, sealed FROM fairlead_group_previous WHERE id = ? AND account = ?
+ ORDER BY part`, []any{id, account}, func(rows *sql.Rows) error {
+		p := PreviousState{RolloutID: id, Account: account}
+		err := rows.Scan(&p.Part, &p.Group, &p.Encrypted)
+		list = append(list, p)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the previous state of rollout %s: %w", id, err)
+	}
+	return list, nil
+}
+
+// PrunePreviousStates deletes the rows that are older than maxAge. While all rows together exceed maxBytes, it also
+// deletes the oldest rows, unless they are newer than minAge. The statements use the index created_size_idx.
+func (s *Store) PrunePreviousStates(ctx context.Context, minAge, maxAge time.Duration, maxBytes int64) error {
+	const batchRows = 1000
+	var total int64
+	err := s.db.QueryRowContext(ctx, `SELECT COALESCE(SUM(size), 0) FROM fairlead_group_previous`).Scan(&total)
+	for err == nil {
+		// Select the oldest rows that must be deleted, and delete up to the time of the last one.
+		var last int64
+		err = s.eachRow(ctx, `SELECT created, size, created < `+nowExpression+` - ? FROM fairlead_group_previous
+ WHERE created < `+nowExpression+` - ? ORDER BY created LIMIT ?`,
+			[]any{maxAge.Milliseconds(), minAge.Milliseconds(), batchRows}, func(rows *sql.Rows) error {
+				var created, size int64
+				var expired bool
+				err := rows.Scan(&created, &size, &expired)
+				if expired || total > maxBytes {
+					last, total = created, total-size
+				}
+				return err
+			})
+		if err != nil || last == 0 {
+			break
+		}
+		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_group_previous WHERE created <= ?`, last)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot delete old previous states: %w", err)
+	}
+	return nil
+}
+
+// deletePreviousStates deletes the rows of a group. The statement names both values of pending, so that it uses the
+// index pending_grp_idx.
+func deletePreviousStates(ctx context.Context, tx *sql.Tx, group string) error {
+	_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group_previous WHERE pending IN (0, 1) AND grp = ?`, group)
+	return err
+}
+
+// eachEncryptedPreviousState calls visit for each row. It pages by primary key, and reads a large row on its own to
+// bound its memory. No query is open while visit runs.
+func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name string, encrypted []byte) error) error {
+	const pageSize, maxPagedRowBytes = 500, 32 << 10
+	var last PreviousState
+	for {
+		var page []PreviousState
+		err := s.eachRow(ctx, `SELECT id, account, part, IF(size <= ?, sealed, NULL) FROM fairlead_group_previous
+ WHERE id > ? OR id = ? AND (account > ? OR account = ? AND part > ?) ORDER BY id, account, part LIMIT ?`,
+			[]any{maxPagedRowBytes, last.RolloutID, last.RolloutID, last.Account, last.Account, int(last.Part),
+				pageSize},
+			func(rows *sql.Rows) error {
+				var p PreviousState
+				err := rows.Scan(&p.RolloutID, &p.Account, &p.Part, &p.Encrypted)
+				page = append(page, p)
+				return err
+			})
+		if err != nil {
+			return fmt.Errorf("cannot list previous states: %w", err)
+		}
+		for _, p := range page {
+			if p.Encrypted == nil {
+				err := s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_group_previous
+ WHERE id = ? AND account = ? AND part = ?`, p.RolloutID, p.Account, int(p.Part)).Scan(&p.Encrypted)
+				if errors.Is(err, sql.ErrNoRows) {
+					continue // The row was pruned after the page was read.
+				}
+				if err != nil {
+					return fmt.Errorf("cannot read the previous state of rollout %s: %w", p.RolloutID, err)
+				}
+			}
+			if err := visit(p.SecretName(), p.Encrypted); err != nil {
+				return err
+			}
+		}
+		if len(page) < pageSize {
+			return nil
+		}
+		last = page[len(page)-1]
+	}
+}
+
+// replacePreviousState replaces the content of a row if it still equals previous. path is the row's secret name without
+// its prefix.
+func (s *Store) replacePreviousState(ctx context.Context, path string, previous, encrypted []byte) (bool, error) {
+	part, rest, _ := strings.Cut(path, "/")
+	account, id, _ := strings.Cut(rest, "/") // An account's name has no slash.
+	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_group_previous SET sealed = ?
+ WHERE id = ? AND account = ? AND part = ? AND sealed = ?`, encrypted, id, account, part, previous)
+	if err != nil {
+		return false, fmt.Errorf("cannot re-encrypt the previous state of rollout %s: %w", id, err)
+	}
+	return n > 0, nil
+}
