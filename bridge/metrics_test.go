@@ -51,6 +51,7 @@ var typicalValues = map[string]string{
 	"fairlead_bridge_comparisons_total":                           "agreed: tens per second; differed: 0",
 	"fairlead_bridge_config_valid":                                "1",
 	"fairlead_bridge_database_up":                                 "1",
+	"fairlead_bridge_diffs_total":                                 "increases with each command",
 	"fairlead_bridge_directory_errors_total":                      "constant",
 	"fairlead_bridge_early_failures_total":                        "one per broken deploy",
 	"fairlead_bridge_forwarded_agents":                            "one per session",

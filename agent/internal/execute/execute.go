@@ -89,6 +89,8 @@ type execution struct {
 	// dryRun is set if the operation is a dry run. A dry run changes nothing, so it does not wait for deletions or
 	// CRDs.
 	dryRun bool
+	// keepManagedFields is set if the output includes metadata.managedFields.
+	keepManagedFields bool
 	// podWaitTimeout is how long a logs operation waits for a workload to have a pod.
 	podWaitTimeout time.Duration
 	// diagnoseTimeout limits the reads that explain why a workload is not healthy.

@@ -42,6 +42,7 @@ func (r *execution) get(op *linkv1.Get) error {
 			return err
 		}
 	}
+	r.keepManagedFields = op.GetManagedFields()
 	if u, ok := info.Object.(*unstructured.Unstructured); ok {
 		restoreLastApplied(u.Object)
 		if op.GetDiagnose() {

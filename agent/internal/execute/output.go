@@ -16,13 +16,14 @@ type outputError struct{ err error }
 func (e *outputError) Error() string { return fmt.Sprintf("write output: %v", e.err) }
 func (e *outputError) Unwrap() error { return e.err }
 
-// printObject writes a resource as JSON. Like kubectl by default, it omits managedFields.
+// printObject writes a resource as JSON. Like kubectl by default, it omits managedFields unless the
+// operation requests them.
 func (r *execution) printObject(object runtime.Object) error {
 	u, ok := object.(*unstructured.Unstructured)
 	if !ok {
 		return fmt.Errorf("the API server returned %T instead of a resource", object)
 	}
-	text, err := encodeObject(u.Object)
+	text, err := encodeObject(u.Object, r.keepManagedFields)
 	if err != nil {
 		return err
 	}
@@ -50,9 +51,9 @@ func (r *execution) printObjects(objects []runtime.Object) error {
 	return list.finish()
 }
 
-// encodeObject removes managedFields and encodes object as JSON. Like Kubernetes, it does not escape HTML.
-func encodeObject(object map[string]any) ([]byte, error) {
-	if metadata, ok := object["metadata"].(map[string]any); ok {
+// encodeObject encodes object as JSON. Like Kubernetes, it does not escape HTML.
+func encodeObject(object map[string]any, keepManagedFields bool) ([]byte, error) {
+	if metadata, ok := object["metadata"].(map[string]any); ok && !keepManagedFields {
 		delete(metadata, "managedFields")
 	}
 	var text bytes.Buffer
@@ -81,7 +82,7 @@ func (w *listWriter) writeWithLastApplied(object map[string]any) error {
 }
 
 func (w *listWriter) write(object map[string]any) error {
-	text, err := encodeObject(object)
+	text, err := encodeObject(object, false)
 	if err != nil {
 		return err
 	}

@@ -62,9 +62,10 @@ func (o completionProvider) argumentCompleter(path string) completer {
 		return variadicCompleter(o.completeDynamicAccounts)
 	case "account add":
 		return positionalCompleter(o.completeDynamicAccounts)
-	case "group show", "group status", "group sync", "group abort", "group rollback", "group set", "group delete":
+	case "group show", "group status", "group sync", "group abort", "group rollback", "group set", "group delete",
+		"group drift":
 		return positionalCompleter(o.completeGroups)
-	case "kubectl":
+	case "kubectl", "diff":
 		return positionalCompleter(o.completeAccountsAndGroups)
 	case "operations show":
 		return positionalCompleter(o.completeOperations)

@@ -22,7 +22,10 @@ const exitCodesHelp = `Exit codes:
   130  Interrupted
 
 Exit code 6 is used by "doctor", "config check", "upgrade check", "adopt" and
-"migrate armory --plan". "uninstall --check" exits with 2 if Fairlead data remains in the database.`
+"migrate armory --plan". "uninstall --check" exits with 2 if Fairlead data remains in the database.
+
+Like "kubectl diff", "diff" and "group drift" exit with 1 only if they find differences. They exit
+with 6 if they fail or cannot compare everything.`
 
 const connectingHelp = `The CLI reaches a bridge in the first of these ways that applies:
 
@@ -50,7 +53,7 @@ func configureHelp(root *cobra.Command) {
 		commands  []string
 	}{
 		{"clusters", "Cluster Commands:", []string{"account", "agent", "console", "group"}},
-		{"deploy", "Deployment Commands:", []string{"freeze", "unfreeze", "kubectl", "operations"}},
+		{"deploy", "Deployment Commands:", []string{"diff", "freeze", "unfreeze", "kubectl", "operations"}},
 		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
 		{"security", "Security Commands:", []string{"token", "ca", "key", "plugin", "audit", "receipt"}},
 		{"install", "Installation Commands:",

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/configcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/consolecmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/doctorcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/freezecmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
@@ -79,6 +80,7 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		auditcmd.NewCommand(o),
 		operationscmd.NewCommand(o),
 		kubectlcmd.NewCommand(o),
+		diffcmd.NewCommand(o),
 		groupcmd.NewCommand(o),
 		freezecmd.NewCommand(o),
 		freezecmd.NewUnfreezeCommand(o),

@@ -213,7 +213,7 @@ const maxOperationBytes = limits.OperationBytes
 func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	// Reject dry runs too, so that a group detects a frozen member before it changes any member.
-	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil) {
+	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil && !call.IsPreview(ctx)) {
 		if err := r.cfg.CheckFreeze(account); err != nil {
 			r.recordRejection(operationRecord{account: account, mutation: mutation, err: err, ctx: ctx}, op)
 			return nil, err

@@ -132,6 +132,12 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		c := group("group.sync", m.GetGroup())
 		c.Detail = fmt.Sprintf("accounts=%s dryRun=%t", strings.Join(m.GetAccounts(), ","), m.GetDryRun())
 		return c
+	case *adminv1.DiffManifestsRequest: // A diff changes nothing, but it shows the content of resources.
+		return account("account.diff", m.GetAccount())
+	case *adminv1.GetGroupDriftRequest:
+		c := group("group.drift", m.GetGroup())
+		c.Detail = "accounts=" + strings.Join(m.GetAccounts(), ",")
+		return c
 	case *adminv1.AbortRolloutsRequest:
 		c := group("group.abort", m.GetGroup())
 		c.Detail = m.GetId()

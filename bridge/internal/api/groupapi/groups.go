@@ -59,7 +59,7 @@ func (g *GroupsHandler) ReleaseGroups(ctx context.Context,
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
 }
 
-// SyncGroup syncs members to the group's desired state, or only reports their drift in a dry run.
+// SyncGroup syncs members to the group's desired state, or only reports what is out of sync in a dry run.
 func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	r *connect.Request[adminv1.SyncGroupRequest]) (*connect.Response[adminv1.SyncGroupResponse], error) {
 	m := r.Msg

@@ -125,6 +125,7 @@ func isReadOnly(procedure string) bool {
 	name := path.Base(procedure)
 	return strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") ||
 		procedure == adminv1connect.AdminServiceDiagnoseProcedure ||
+		procedure == adminv1connect.AdminServiceDiffManifestsProcedure ||
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 

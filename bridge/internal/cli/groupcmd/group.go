@@ -29,7 +29,7 @@ configuration (accounts.groups) or with "fairlead group set". See docs/groups.md
 	release.Use, release.Hidden = "release", true // The old name of "reset", kept for compatibility.
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
 		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupRollbackCommand(o),
-		groupResetCommand(o), release)
+		groupDriftCommand(o), groupResetCommand(o), release)
 	return group
 }
 

@@ -62,3 +62,13 @@ func ResumptionOf(ctx context.Context) Resumption {
 	r, _ := ctx.Value(resumptionKey{}).(Resumption)
 	return r
 }
+
+type previewKey struct{}
+
+// WithPreview returns a copy of ctx that tells a Runner that no change follows its dry runs, so a freeze allows them.
+func WithPreview(ctx context.Context) context.Context {
+	return context.WithValue(ctx, previewKey{}, true)
+}
+
+// IsPreview reports whether ctx comes from WithPreview.
+func IsPreview(ctx context.Context) bool { return ctx.Value(previewKey{}) != nil }

@@ -24,11 +24,12 @@ import (
 type Groups struct {
 	Options
 
-	checker   *healthcheck.Checker
-	metrics   *metrics
-	capacity  *capacity
-	previous  *previousStates
-	startedAt time.Time
+	checker     *healthcheck.Checker
+	metrics     *metrics
+	capacity    *capacity
+	previous    *previousStates
+	comparisons comparisonCounter
+	startedAt   time.Time
 	// bufferedBytes is the total size of the member responses that are held in memory until they are merged.
 	bufferedBytes atomic.Int64
 }
@@ -76,7 +77,8 @@ func New(opts Options) *Groups {
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Runner, Policy: opts.HealthPolicy,
 		MaxOperations: opts.MaxOperations, Metrics: opts.Metrics})
 	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics),
-		capacity: newCapacity(opts.Metrics), previous: newPreviousStates(opts), startedAt: time.Now()}
+		capacity: newCapacity(opts.Metrics), previous: newPreviousStates(opts), startedAt: time.Now(),
+		comparisons: newComparisonCounter(opts.Metrics)}
 }
 
 // List implements call.Accounts.

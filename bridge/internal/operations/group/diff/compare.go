@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
 )
 
 // Comparison lists the fields in which two objects differ.
@@ -65,6 +66,12 @@ func (w *walker) add(p path, before, after any) {
 }
 
 func (w *walker) compare(p path, before, after any) {
+	if omitted, isOmitted := after.(omittedZero); isOmitted {
+		if !isZero(before) {
+			w.add(p, before, omitted.value)
+		}
+		return
+	}
 	beforeMap, beforeIsMap := before.(map[string]any)
 	afterMap, afterIsMap := after.(map[string]any)
 	beforeList, beforeIsList := before.([]any)
@@ -152,7 +159,7 @@ func (w *walker) compareByKey(p path, key string, before, after []any) {
 		w.compare(itemPath, before[i], item)
 	}
 	for _, i := range slices.Sorted(maps.Values(unmatched)) {
-		if !w.partial {
+		if !w.partial || !isMergedList(p.fieldFromEnd(0)) {
 			w.add(append(p, segment{name: keyOf(before[i], key), isItem: true, mergeKey: key}), before[i], nil)
 		}
 	}
@@ -185,6 +192,18 @@ func mergeKey(list string, a, b []any) string {
 	return ""
 }
 
+// isMergedList reports whether an apply keeps the items that others have added to the named list. An apply replaces any
+// other list, so a manifest sets such a list as a whole.
+func isMergedList(list string) bool {
+	switch list {
+	case "containers", "initContainers", "ephemeralContainers", "volumes", "env", "imagePullSecrets", "secrets",
+		"webhooks", "schedulingGates", "resourceClaims", "matchConditions", "ports", "volumeMounts", "volumeDevices",
+		"hostAliases", "topologySpreadConstraints", "ownerReferences":
+		return true
+	}
+	return false
+}
+
 // indexByKey maps the merge key of each item to the item's index. It omits the items without the key.
 func indexByKey(list []any, key string) map[string]int {
 	indexes := make(map[string]int, len(list))
@@ -207,7 +226,7 @@ func keyOf(item any, key string) string {
 	return ""
 }
 
-// isIgnored reports whether a field identifies the object or is maintained by Kubernetes or kubectl.
+// isIgnored reports whether a field identifies the object or is maintained by Kubernetes, kubectl or the bridge.
 func isIgnored(p path) bool {
 	switch name := p[len(p)-1].name; {
 	case len(p) == 1:
@@ -216,7 +235,8 @@ func isIgnored(p path) bool {
 		return name != "labels" && name != "annotations" && name != "finalizers" && name != "ownerReferences"
 	case len(p) == 3 && p.hasPrefix("metadata", "annotations"):
 		return name == plan.LastAppliedAnnotation || name == "kubernetes.io/change-cause" ||
-			name == "deprecated.daemonset.template.generation" || strings.HasPrefix(name, "deployment.kubernetes.io/")
+			name == "deprecated.daemonset.template.generation" || strings.HasPrefix(name, "deployment.kubernetes.io/") ||
+			name == substitution.PositionsAnnotation
 	}
 	return false
 }

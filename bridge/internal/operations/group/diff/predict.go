@@ -71,17 +71,14 @@ func (patchSchema) LookupPatchMetadataForStruct(name string) (strategicpatch.Loo
 func (s patchSchema) LookupPatchMetadataForSlice(name string) (_ strategicpatch.LookupPatchMeta,
 	meta strategicpatch.PatchMeta, _ error) {
 	key := ""
-	switch name {
-	case "containers", "initContainers", "ephemeralContainers", "volumes", "env", "imagePullSecrets", "secrets",
-		"webhooks", "schedulingGates", "resourceClaims", "matchConditions":
-		key = "name"
-	case "volumeMounts", "volumeDevices", "hostAliases", "topologySpreadConstraints":
-		key = mergeKey(name, nil, nil)
-	case "ownerReferences":
+	switch {
+	case name == "ownerReferences":
 		key = "uid"
-	case "ports":
+	case name == "ports":
 		key = map[string]string{"containers": "containerPort", "initContainers": "containerPort",
 			"spec": "port"}[s.parent]
+	case isMergedList(name):
+		key = mergeKey(name, nil, nil)
 	}
 	if key != "" || name == "finalizers" && s.parent == "metadata" {
 		meta.SetPatchStrategies([]string{"merge"})

@@ -5546,7 +5546,9 @@ type Get struct {
 	// the causes never fails the operation. Agents of 0.2.0 and earlier ignore this field.
 	Diagnose bool `protobuf:"varint,6,opt,name=diagnose,proto3" json:"diagnose,omitempty"`
 	// With diagnose, the number of log lines to include for each cause that is a container exit.
-	LogLines      uint32 `protobuf:"varint,7,opt,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	LogLines uint32 `protobuf:"varint,7,opt,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	// Include metadata.managedFields in the output. Agents of 0.2.0 and earlier ignore this field.
+	ManagedFields bool `protobuf:"varint,8,opt,name=managed_fields,json=managedFields,proto3" json:"managed_fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5628,6 +5630,13 @@ func (x *Get) GetLogLines() uint32 {
 		return x.LogLines
 	}
 	return 0
+}
+
+func (x *Get) GetManagedFields() bool {
+	if x != nil {
+		return x.ManagedFields
+	}
+	return false
 }
 
 // List reads objects by kind ("-o json get K1,K2 [-l SEL] [--field-selector SEL]") or by name ("-o json get KIND A B",
@@ -7093,7 +7102,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\toperation\x18\x01 \x01(\v2\x1b.fairlead.link.v1.OperationR\toperation\":\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
-	"\texecution\x18\x02 \x01(\tR\texecution\"\xcb\x01\n" +
+	"\texecution\x18\x02 \x01(\tR\texecution\"\xf2\x01\n" +
 	"\x03Get\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -7101,7 +7110,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x12wait_after_version\x18\x04 \x01(\tR\x10waitAfterVersion\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\rR\x06waitMs\x12\x1a\n" +
 	"\bdiagnose\x18\x06 \x01(\bR\bdiagnose\x12\x1b\n" +
-	"\tlog_lines\x18\a \x01(\rR\blogLines\"\xc9\x01\n" +
+	"\tlog_lines\x18\a \x01(\rR\blogLines\x12%\n" +
+	"\x0emanaged_fields\x18\b \x01(\bR\rmanagedFields\"\xc9\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +

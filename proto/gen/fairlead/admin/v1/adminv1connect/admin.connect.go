@@ -158,6 +158,12 @@ const (
 	AdminServiceDeleteGroupProcedure = "/fairlead.admin.v1.AdminService/DeleteGroup"
 	// AdminServiceSyncGroupProcedure is the fully-qualified name of the AdminService's SyncGroup RPC.
 	AdminServiceSyncGroupProcedure = "/fairlead.admin.v1.AdminService/SyncGroup"
+	// AdminServiceDiffManifestsProcedure is the fully-qualified name of the AdminService's
+	// DiffManifests RPC.
+	AdminServiceDiffManifestsProcedure = "/fairlead.admin.v1.AdminService/DiffManifests"
+	// AdminServiceGetGroupDriftProcedure is the fully-qualified name of the AdminService's
+	// GetGroupDrift RPC.
+	AdminServiceGetGroupDriftProcedure = "/fairlead.admin.v1.AdminService/GetGroupDrift"
 	// AdminServiceListRolloutsProcedure is the fully-qualified name of the AdminService's ListRollouts
 	// RPC.
 	AdminServiceListRolloutsProcedure = "/fairlead.admin.v1.AdminService/ListRollouts"
@@ -283,6 +289,12 @@ type AdminServiceClient interface {
 	// SyncGroup rolls out the group's last deployed state to the members that are out of sync. It requires the same
 	// permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
+	// DiffManifests shows what a pipeline that deploys the manifests would change in an account or a group. It changes
+	// nothing, and requires the same permissions as Execute.
+	DiffManifests(context.Context, *connect.Request[v1.DiffManifestsRequest]) (*connect.Response[v1.DiffManifestsResponse], error)
+	// GetGroupDrift compares the live resources of a group's members with the group's last deployed state. It changes
+	// nothing, and requires the same permissions as SetGroup.
+	GetGroupDrift(context.Context, *connect.Request[v1.GetGroupDriftRequest]) (*connect.Response[v1.GetGroupDriftResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
 	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it, unless the
@@ -574,6 +586,18 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("SyncGroup")),
 			connect.WithClientOptions(opts...),
 		),
+		diffManifests: connect.NewClient[v1.DiffManifestsRequest, v1.DiffManifestsResponse](
+			httpClient,
+			baseURL+AdminServiceDiffManifestsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("DiffManifests")),
+			connect.WithClientOptions(opts...),
+		),
+		getGroupDrift: connect.NewClient[v1.GetGroupDriftRequest, v1.GetGroupDriftResponse](
+			httpClient,
+			baseURL+AdminServiceGetGroupDriftProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("GetGroupDrift")),
+			connect.WithClientOptions(opts...),
+		),
 		listRollouts: connect.NewClient[v1.ListRolloutsRequest, v1.ListRolloutsResponse](
 			httpClient,
 			baseURL+AdminServiceListRolloutsProcedure,
@@ -642,6 +666,8 @@ type adminServiceClient struct {
 	setGroup               *connect.Client[v1.SetGroupRequest, v1.SetGroupResponse]
 	deleteGroup            *connect.Client[v1.DeleteGroupRequest, v1.DeleteGroupResponse]
 	syncGroup              *connect.Client[v1.SyncGroupRequest, v1.SyncGroupResponse]
+	diffManifests          *connect.Client[v1.DiffManifestsRequest, v1.DiffManifestsResponse]
+	getGroupDrift          *connect.Client[v1.GetGroupDriftRequest, v1.GetGroupDriftResponse]
 	listRollouts           *connect.Client[v1.ListRolloutsRequest, v1.ListRolloutsResponse]
 	abortRollouts          *connect.Client[v1.AbortRolloutsRequest, v1.AbortRolloutsResponse]
 	rollBackRollout        *connect.Client[v1.RollBackRolloutRequest, v1.RollBackRolloutResponse]
@@ -872,6 +898,16 @@ func (c *adminServiceClient) SyncGroup(ctx context.Context, req *connect.Request
 	return c.syncGroup.CallUnary(ctx, req)
 }
 
+// DiffManifests calls fairlead.admin.v1.AdminService.DiffManifests.
+func (c *adminServiceClient) DiffManifests(ctx context.Context, req *connect.Request[v1.DiffManifestsRequest]) (*connect.Response[v1.DiffManifestsResponse], error) {
+	return c.diffManifests.CallUnary(ctx, req)
+}
+
+// GetGroupDrift calls fairlead.admin.v1.AdminService.GetGroupDrift.
+func (c *adminServiceClient) GetGroupDrift(ctx context.Context, req *connect.Request[v1.GetGroupDriftRequest]) (*connect.Response[v1.GetGroupDriftResponse], error) {
+	return c.getGroupDrift.CallUnary(ctx, req)
+}
+
 // ListRollouts calls fairlead.admin.v1.AdminService.ListRollouts.
 func (c *adminServiceClient) ListRollouts(ctx context.Context, req *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error) {
 	return c.listRollouts.CallUnary(ctx, req)
@@ -1001,6 +1037,12 @@ type AdminServiceHandler interface {
 	// SyncGroup rolls out the group's last deployed state to the members that are out of sync. It requires the same
 	// permissions as SetGroup.
 	SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error)
+	// DiffManifests shows what a pipeline that deploys the manifests would change in an account or a group. It changes
+	// nothing, and requires the same permissions as Execute.
+	DiffManifests(context.Context, *connect.Request[v1.DiffManifestsRequest]) (*connect.Response[v1.DiffManifestsResponse], error)
+	// GetGroupDrift compares the live resources of a group's members with the group's last deployed state. It changes
+	// nothing, and requires the same permissions as SetGroup.
+	GetGroupDrift(context.Context, *connect.Request[v1.GetGroupDriftRequest]) (*connect.Response[v1.GetGroupDriftResponse], error)
 	// ListRollouts lists the rollouts of a group, newest first.
 	ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error)
 	// AbortRollouts stops the running rollouts of a group. Members that already have the change keep it, unless the
@@ -1288,6 +1330,18 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("SyncGroup")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceDiffManifestsHandler := connect.NewUnaryHandler(
+		AdminServiceDiffManifestsProcedure,
+		svc.DiffManifests,
+		connect.WithSchema(adminServiceMethods.ByName("DiffManifests")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceGetGroupDriftHandler := connect.NewUnaryHandler(
+		AdminServiceGetGroupDriftProcedure,
+		svc.GetGroupDrift,
+		connect.WithSchema(adminServiceMethods.ByName("GetGroupDrift")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceListRolloutsHandler := connect.NewUnaryHandler(
 		AdminServiceListRolloutsProcedure,
 		svc.ListRollouts,
@@ -1398,6 +1452,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceDeleteGroupHandler.ServeHTTP(w, r)
 		case AdminServiceSyncGroupProcedure:
 			adminServiceSyncGroupHandler.ServeHTTP(w, r)
+		case AdminServiceDiffManifestsProcedure:
+			adminServiceDiffManifestsHandler.ServeHTTP(w, r)
+		case AdminServiceGetGroupDriftProcedure:
+			adminServiceGetGroupDriftHandler.ServeHTTP(w, r)
 		case AdminServiceListRolloutsProcedure:
 			adminServiceListRolloutsHandler.ServeHTTP(w, r)
 		case AdminServiceAbortRolloutsProcedure:
@@ -1591,6 +1649,14 @@ func (UnimplementedAdminServiceHandler) DeleteGroup(context.Context, *connect.Re
 
 func (UnimplementedAdminServiceHandler) SyncGroup(context.Context, *connect.Request[v1.SyncGroupRequest]) (*connect.Response[v1.SyncGroupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.SyncGroup is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) DiffManifests(context.Context, *connect.Request[v1.DiffManifestsRequest]) (*connect.Response[v1.DiffManifestsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.DiffManifests is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) GetGroupDrift(context.Context, *connect.Request[v1.GetGroupDriftRequest]) (*connect.Response[v1.GetGroupDriftResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.GetGroupDrift is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ListRollouts(context.Context, *connect.Request[v1.ListRolloutsRequest]) (*connect.Response[v1.ListRolloutsResponse], error) {

@@ -1,0 +1,74 @@
+package groupapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// DiffManifests returns what a deploy of manifests would change in an account or a group. As with a kubectl command, an
+// account takes precedence over a group with the same name.
+func (g *GroupsHandler) DiffManifests(ctx context.Context,
+	r *connect.Request[adminv1.DiffManifestsRequest]) (*connect.Response[adminv1.DiffManifestsResponse], error) {
+	name, compare := r.Msg.GetAccount(), g.Groups.DiffAccount
+	if name == "" {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
+	}
+	complete := g.Groups.Accounts.IsComplete()
+	if _, isAccount := g.Groups.Accounts.Find(ctx, name); !isAccount {
+		switch isGroup, err := g.AuthorizeCommand(ctx, name); {
+		case err != nil:
+			return nil, err
+		case !isGroup && complete:
+			return nil, connect.NewError(connect.CodeNotFound,
+				fmt.Errorf(`account %q not found; run "fairlead account list" to see all accounts`, name))
+		case !isGroup:
+			return nil, respond.Unavailable(errors.New("the bridge has not loaded all accounts yet"))
+		}
+		compare = g.Groups.DiffGroup
+	}
+	report, err := compare(withCaller(ctx), name, r.Msg.GetManifests(), r.Msg.GetNamespace())
+	if err != nil {
+		return nil, comparisonError(err)
+	}
+	return connect.NewResponse(&adminv1.DiffManifestsResponse{Diff: report.ToProto()}), nil
+}
+
+// GetGroupDrift compares the live resources of a group's members with the group's last deployed state.
+func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
+	r *connect.Request[adminv1.GetGroupDriftRequest]) (*connect.Response[adminv1.GetGroupDriftResponse], error) {
+	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
+		return nil, err
+	}
+	report, err := g.Groups.Drift(withCaller(ctx), r.Msg.GetGroup(), r.Msg.GetAccounts())
+	if err != nil {
+		return nil, comparisonError(err)
+	}
+	return connect.NewResponse(&adminv1.GetGroupDriftResponse{Diff: report.ToProto()}), nil
+}
+
+// withCaller returns a context whose operations are recorded for, and impersonate, the caller of the admin API.
+func withCaller(ctx context.Context) context.Context {
+	caller := admin.CallerFromContext(ctx)
+	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+}
+
+func comparisonError(err error) error {
+	switch {
+	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
+		return connect.NewError(connect.CodeNotFound, err)
+	case errors.Is(err, group.ErrInvalidManifests):
+		return connect.NewError(connect.CodeInvalidArgument, err)
+	case errors.Is(err, group.ErrNothingDeployed), errors.Is(err, group.ErrEmptyGroup):
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return respond.Unavailable(err)
+}

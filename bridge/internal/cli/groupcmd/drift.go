@@ -1,0 +1,51 @@
+package groupcmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/diffcmd"
+	"github.com/fairlead/fairlead/internal/shell"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func groupDriftCommand(o *cmdutil.Options) *cobra.Command {
+	request := &adminv1.GetGroupDriftRequest{}
+	drift := &cobra.Command{
+		Use:   "drift GROUP",
+		Short: "Show live resources that differ from the group's last deployed state",
+		Long: `Show live resources that differ from the group's last deployed state, for example after "kubectl set
+image", "kubectl edit" or a deletion. Each line shows the deployed value, the live value, and the
+field manager that changed it. The command changes nothing.
+
+Fields that the manifests do not set are ignored, as are replicas that an autoscaler controls and
+the effects of defaults and mutating webhooks.
+
+The exit code is 0 if there is no drift, and 1 if there is drift. It is greater than 1 if an error
+occurred, or if any cluster or resource could not be checked.`,
+		Example: `  fairlead group drift eu-shops
+  fairlead group drift eu-shops --account shop-eu-18 -o json`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			request.Group = args[0]
+			o.ProgressMessage = "checking group " + args[0] + " for drift"
+			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetGroupDrift, request)
+			if err == nil {
+				err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+					diffcmd.Print(w, response.GetDiff(), "drift", o.IsWide())
+					if response.GetDiff().GetHasChanges() {
+						fmt.Fprintln(w, "To revert a change, run the pipeline again. To keep it, update the manifest first.")
+						fmt.Fprintf(w, "To restore missing resources, run \"fairlead group sync %s\".\n",
+							shell.Quote(args[0]))
+					}
+				})
+			}
+			return diffcmd.ExitError(o, response.GetDiff(), err)
+		},
+	}
+	drift.Flags().StringArrayVar(&request.Accounts, "account", nil, "check only this account; can be repeated")
+	return drift
+}

@@ -1,0 +1,97 @@
+package diff
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+)
+
+// This file compares a live object with the manifest that was deployed. In the resulting comparisons, the deployed
+// value comes before the live value.
+
+// MayHaveDrifted reports whether a live object lacks a literal value of a manifest. If it does not, the object has not
+// drifted, and no dry run is needed.
+func MayHaveDrifted(manifest, live plan.Object) bool {
+	w := walker{partial: true}
+	w.compareMaps(nil, live, withEncodedStringData(manifest))
+	return len(w.fields) > 0
+}
+
+// Drift returns the fields of a manifest that have other values in a live object.
+//
+// dryRun is the result of applying the manifest again, or nil. It replaces the manifest's values with the values that
+// defaults and mutating webhooks turn them into. If the live object has managedFields, the result names the managers.
+func Drift(manifest, dryRun, live plan.Object) Comparison {
+	w, want := walker{partial: true, zeroEqualsMissing: dryRun == nil}, map[string]any(withEncodedStringData(manifest))
+	if dryRun != nil {
+		want = projectMap(want, dryRun)
+	}
+	w.compareMaps(nil, live, want)
+	owners := parseManagedFields(live)
+	for i, f := range w.fields {
+		if w.fields[i].before, w.fields[i].after = f.after, f.before; f.before != nil {
+			w.fields[i].manager = owners.managerOf(f.path)
+		}
+	}
+	return Comparison{before: manifest, after: live, fields: w.fields}
+}
+
+// WithoutAdmissionChanges removes the fields that the manager of the last applied manifest still owns. Any other writer
+// would have taken over such a field, so it differs only because a webhook changed it during the apply. A dry run does
+// not repeat that change if the webhook applies only to new objects. Call this only if the last applied manifest is the
+// deployed manifest.
+func (c Comparison) WithoutAdmissionChanges() Comparison {
+	applier := parseManagedFields(c.after).managerOf(
+		path{{name: "metadata"}, {name: "annotations"}, {name: plan.LastAppliedAnnotation}})
+	c.fields = slices.DeleteFunc(slices.Clone(c.fields), func(f field) bool {
+		return applier != "" && f.manager == applier
+	})
+	return c
+}
+
+// omittedZero is a zero value of a manifest that the API server does not store.
+type omittedZero struct{ value any }
+
+// MarshalJSON encodes the value, for a report that shows the list item that contains it.
+func (z omittedZero) MarshalJSON() ([]byte, error) { return json.Marshal(z.value) }
+
+// projectMap returns the values that result has for the fields of manifest.
+func projectMap(manifest, result map[string]any) map[string]any {
+	projected := map[string]any{}
+	for name, value := range manifest {
+		switch {
+		case value == nil:
+		case result[name] != nil:
+			projected[name] = project(name, value, result[name])
+		case isZero(value):
+			projected[name] = omittedZero{value}
+		}
+	}
+	return projected
+}
+
+func project(name string, manifest, result any) any {
+	switch result := result.(type) {
+	case map[string]any:
+		if fields, isMap := manifest.(map[string]any); isMap {
+			return projectMap(fields, result)
+		}
+	case []any:
+		items, _ := manifest.([]any)
+		key := mergeKey(name, items, result)
+		if key == "" {
+			return result
+		}
+		indexes, projected := indexByKey(items, key), []any{}
+		for _, item := range result {
+			if i, found := indexes[keyOf(item, key)]; found {
+				projected = append(projected, project("", items[i], item))
+			} else if !isMergedList(name) {
+				projected = append(projected, item)
+			}
+		}
+		return projected
+	}
+	return result
+}

@@ -1,0 +1,211 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file runs "fairlead group drift", which compares the live objects of a group's members with its desired state.
+
+// Errors for a drift check that has nothing to compare.
+var (
+	ErrNothingDeployed = errors.New("no deployed resources are stored; deploy to the group first")
+	ErrEmptyGroup      = errors.New(`the group has no members; see "fairlead group list"`)
+)
+
+// deployedObject is an object of the desired state that a drift check covers.
+type deployedObject struct {
+	*desiredObject
+
+	// problem is why the object cannot be checked in any member.
+	problem string
+}
+
+// Drift returns the differences between a group's last deployed state and the live objects in the given members. If
+// accounts is empty, it checks all members. The report has confidential values (diff.Privileged).
+func (g *Groups) Drift(ctx context.Context, name string, accounts []string) (*diff.Report, error) {
+	ctx = call.WithGroup(ctx, name)
+	spec := g.findSpec(name)
+	if spec == nil {
+		return nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+	}
+	all, complete := g.Accounts.List()
+	if !complete {
+		return nil, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
+	}
+	members := accountNames(membersOf(spec, all))
+	for _, account := range accounts {
+		if !slices.Contains(members, account) {
+			return nil, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
+		}
+	}
+	if len(accounts) > 0 {
+		members = slices.Compact(slices.Sorted(slices.Values(accounts)))
+	}
+	if len(members) == 0 {
+		return nil, fmt.Errorf("group %q: %w", name, ErrEmptyGroup)
+	}
+	objects, err := g.loadDeployedObjects(ctx, spec)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", name, err)
+	}
+	return g.compareMembers(ctx, driftCommand, members, func(c *memberComparison) {
+		for _, o := range objects {
+			if c.results = append(c.results, resourceResult{o.step.Ref, c.checkObject(spec, o)}); c.problem != "" {
+				return
+			}
+		}
+	})
+}
+
+// loadDeployedObjects returns the objects of a group's desired state. Of a versioned object, it returns only the
+// version that was deployed last, because Spinnaker disables and deletes the other versions.
+func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) ([]deployedObject, error) {
+	queryCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := g.DesiredState.GroupObjects(queryCtx, spec.Name, store.MaxGroupObjects)
+	if err != nil {
+		return nil, err
+	}
+	var objects []deployedObject
+	seenVersions := map[string]bool{}
+	for _, row := range slices.Backward(rows) {
+		desired, err := (&driftDetector{groups: g, spec: spec}).decodeObject(ctx, row)
+		if desired == nil {
+			return nil, fmt.Errorf("resource %s: %w", row.Object, err)
+		}
+		o, base := deployedObject{desiredObject: desired}, desired.step.Ref
+		if name, _, isVersioned := desired.step.Manifest.Version(); isVersioned {
+			if base.Name = name; seenVersions[base.Key()] {
+				continue
+			}
+			seenVersions[base.Key()] = true
+		}
+		switch {
+		case base.IsJobOrPod(): // Only release 0.2.0 stored Jobs and Pods.
+			continue
+		case err != nil:
+			o.problem = err.Error()
+		case row.UntrackedChangeCount > 0:
+			o.problem = "the stored state is outdated because of a patch, an undo or an incomplete rollout; deploy again"
+		}
+		objects = append(objects, o)
+	}
+	if len(objects) == 0 {
+		return nil, ErrNothingDeployed
+	}
+	// Sort by namespace, so that consecutive objects share the list of autoscalers.
+	slices.SortStableFunc(objects, func(a, b deployedObject) int {
+		return strings.Compare(a.step.Ref.Namespace, b.step.Ref.Namespace)
+	})
+	return objects, nil
+}
+
+// checkObject compares one deployed object with its live object. It needs one read if the object has not drifted.
+func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) diff.Result {
+	if o.problem != "" {
+		return diff.Result{Action: diff.Unknown, Note: o.problem}
+	}
+	step, err := c.groups.desiredStepFor(c.ctx, spec, o.desiredObject, c.member)
+	if err == nil {
+		err = c.groups.validateScope(c.ctx, c.member, o.plan)
+	}
+	if err != nil {
+		return diff.Result{Action: diff.Unknown, Note: err.Error()}
+	}
+	get := newGet(step.Ref)
+	get.ManagedFields = true
+	live, a := c.groups.getObject(c.ctx, c.member, get)
+	switch {
+	case !a.ok():
+		return c.failure(a, step.MayTouchSecret)
+	case live == nil:
+		return diff.Result{Action: diff.Missing}
+	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
+		return diff.Result{Action: diff.Missing, Note: "being deleted"}
+	}
+	manifest, a := c.withoutControlledFields(o, step, live)
+	if !a.ok() {
+		return c.failure(a, false)
+	}
+	if !diff.MayHaveDrifted(manifest, live) {
+		return diff.Result{Action: diff.Unchanged}
+	}
+	op := proto.CloneOf(step.Op)
+	if apply := op.GetApply(); apply.GetServerSide() {
+		apply.ForceConflicts = true // A field that has drifted belongs to another manager.
+	}
+	if op, err = plan.WithManifest(op, manifest); err != nil {
+		return c.failure(memberResult{err: err}, step.MayTouchSecret)
+	}
+	expected, a := c.dryRun(op)
+	if a.isDisconnected() || c.ctx.Err() != nil {
+		return c.failure(a, step.MayTouchSecret)
+	}
+	drift, wasApplied := diff.Drift(manifest, expected, live), o.wasAppliedTo(live, step.Manifest)
+	if wasApplied && live.LastApplied() != nil {
+		drift = drift.WithoutAdmissionChanges()
+	}
+	r := diff.Result{Action: diff.Updated, Changes: drift.Changes(diff.Privileged)}
+	switch {
+	case drift.IsEmpty():
+		r.Action = diff.Unchanged
+	case !wasApplied && live.LastApplied() != nil && o.withEarlierValues(live) != nil:
+		r.Note = "deployed with other values than the group has now"
+	case expected == nil:
+		r.Note = noteFromManifest
+	}
+	return r
+}
+
+// withoutControlledFields returns a step's manifest without the fields that a controller is meant to change. If the
+// object was scaled through the group, the manifest has those replicas.
+func (c *memberComparison) withoutControlledFields(o deployedObject, step plan.Step, live plan.Object) (plan.Object,
+	memberResult) {
+	manifest, a := diff.Clone(step.Manifest), successResult(c.member)
+	if step.Ref.HasKind("clusterRole") && manifest["aggregationRule"] != nil {
+		delete(manifest, "rules")
+	}
+	if o.replicas != nil {
+		manifest = manifest.WithReplicas(int64(*o.replicas))
+	}
+	spec := manifest.NestedObject("spec")
+	replicas := diff.Drift(plan.Object{"spec": map[string]any{"replicas": spec["replicas"]}}, nil, live)
+	isControlled := o.replicas == nil && usesSourceCapacity(step)
+	if !isControlled && !replicas.IsEmpty() {
+		isControlled, a = c.isAutoscaled(live, replicas.Changes(diff.Privileged)[0].Manager)
+	}
+	if isControlled {
+		delete(spec, "replicas")
+	}
+	return manifest, a
+}
+
+// isAutoscaled reports whether an autoscaler owns the replicas of a live object. manager is the field manager of the
+// replicas, or "".
+func (c *memberComparison) isAutoscaled(live plan.Object, manager string) (bool, memberResult) {
+	ref, isManual := live.Ref(), strings.HasPrefix(manager, "kubectl")
+	if isManual && fmt.Sprint(live.NestedObject("spec")["replicas"]) == "0" {
+		return false, successResult(c.member) // An autoscaler leaves a workload without replicas alone.
+	}
+	autoscalers, a := c.list("horizontalpodautoscalers.autoscaling", ref.Namespace)
+	if a.failedWith("Forbidden") && (isManual || manager == "kube-controller-manager") {
+		return !isManual, successResult(c.member)
+	}
+	return slices.ContainsFunc(autoscalers, func(autoscaler plan.Object) bool {
+		target := autoscaler.NestedObject("spec", "scaleTargetRef")
+		return target.StringField("name") == ref.Name && strings.EqualFold(target.StringField("kind"),
+			live.StringField("kind"))
+	}), a
+}

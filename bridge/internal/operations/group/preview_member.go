@@ -1,0 +1,156 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file previews a deploy in one member. It changes each manifest as Clouddriver would, and dry-runs the result.
+
+// nextVersionSuffix stands for the number of a version that does not exist yet. Clouddriver chooses that number from
+// the versions in all members when the pipeline runs.
+const nextVersionSuffix = "-vnext"
+
+// previewPlan compares each manifest of a plan with its live object.
+func (c *memberComparison) previewPlan(original *plan.Plan) {
+	p := &plan.Plan{Steps: slices.Clone(original.Steps)}
+	slices.SortStableFunc(p.Steps, func(a, b plan.Step) int {
+		return cmp.Or(deployRank(a.Ref)-deployRank(b.Ref), strings.Compare(a.Ref.Key(), b.Ref.Key()))
+	})
+	// deployedNames maps the key of each object to its name in the cluster, which may have a version.
+	deployedNames := map[string]string{}
+	for i, step := range p.Steps {
+		result, name := c.previewStep(p, i, deployedNames)
+		if c.problem != "" {
+			return
+		}
+		if deployedNames[step.Ref.Key()] = name; step.Ref.Name == "" {
+			step.Ref.Name = step.Manifest.NestedObject("metadata").StringField("generateName") + "*"
+		}
+		if !slices.ContainsFunc(c.results, func(r resourceResult) bool { return r.ref == step.Ref }) {
+			c.results = append(c.results, resourceResult{step.Ref, result})
+		}
+	}
+}
+
+// deployRank orders objects so that each one comes after the objects that it can refer to.
+func deployRank(ref plan.Ref) int {
+	switch {
+	case ref.HasKind("namespace", "customResourceDefinition"):
+		return 0
+	case ref.HasKind("horizontalpodautoscaler"):
+		return 3
+	case ref.IsWorkload() || ref.HasKind("cronJob"):
+		return 2
+	}
+	return 1
+}
+
+// previewStep returns the effect of step i, and the name that its object would have. The name is empty if it is
+// unknown.
+func (c *memberComparison) previewStep(p *plan.Plan, i int, deployedNames map[string]string) (diff.Result, string) {
+	step := p.Steps[i]
+	live, isLatestVersion, a := c.findLive(step)
+	if !a.ok() {
+		return c.failure(a, step.MayTouchSecret), ""
+	}
+	step.Manifest = diff.Clone(step.Manifest)
+	diff.BindVersions(step.Manifest, live, func(kind, name string) string {
+		return deployedNames[plan.Ref{Kind: kind, Namespace: step.Ref.Namespace, Name: name}.Key()]
+	})
+	name := step.Ref.Name
+	if live != nil {
+		name = live.Ref().Name
+		step.Manifest.NestedObject("metadata")["name"] = name
+		diff.CopyPipelineFields(step.Manifest, live, c.trafficLabels(live))
+	}
+	op, err := deployOperation(step, live != nil)
+	if err != nil {
+		return c.failure(memberResult{err: err}, step.MayTouchSecret), ""
+	}
+	expected, a := c.dryRun(op)
+	isReplaced := live != nil && (isLatestVersion || diff.HasStrategy(step.Manifest, "recreate"))
+	if isReplaced && !a.ok() && !a.isDisconnected() {
+		// The update may have failed on an immutable field, so validate the manifest as a new object. The API server
+		// checks the name last.
+		if _, a = c.dryRun(plan.AsCreate(op)); a.failedWith("AlreadyExists") {
+			a = inconclusiveResult(c.member)
+		}
+	}
+	if !a.ok() && !a.isDryRunUnsupported() && !dependsOnEarlierStep(p, i, a, c.results) {
+		return c.failure(a, step.MayTouchSecret), name
+	}
+	r := manifestResult(step, live, expected, diff.Privileged)
+	switch {
+	case r.Action != diff.Updated:
+	case isLatestVersion:
+		r.Note = strings.TrimSuffix("new version; "+r.Note, "; ")
+		name = step.Ref.Name + nextVersionSuffix
+	case isReplaced:
+		r.Action = diff.Recreated
+	}
+	return r, name
+}
+
+// findLive returns the object that a step would update or supersede, or nil. isLatestVersion is true if a change of the
+// manifest would create a new version instead of updating that object.
+func (c *memberComparison) findLive(step plan.Step) (live plan.Object, isLatestVersion bool, a memberResult) {
+	if step.Ref.Name == "" {
+		return nil, false, successResult(c.member)
+	}
+	if !diff.IsVersionedByDefault(step.Manifest) {
+		live, a = c.groups.getObject(c.ctx, c.member, newGet(step.Ref))
+		return live, false, a
+	}
+	objects, a := c.list(step.Ref.Kind, step.Ref.Namespace)
+	live, isReused := diff.SelectVersion(step.Manifest, objects)
+	return live, live != nil && !isReused, a
+}
+
+// trafficLabels returns the names of the labels that Clouddriver added to a live object to attach it to Services. If a
+// Service cannot be read, its labels appear in the diff as removed.
+func (c *memberComparison) trafficLabels(live plan.Object) (names []string) {
+	for _, name := range diff.TrafficServices(live) {
+		service, _ := c.groups.getObject(c.ctx, c.member,
+			newGet(plan.Ref{Kind: "service", Namespace: live.Ref().Namespace, Name: name}))
+		names = slices.AppendSeq(names, maps.Keys(service.NestedObject("spec", "selector")))
+	}
+	return names
+}
+
+// deployOperation returns the operation that Clouddriver uses for a step's manifest (CanDeploy, 2026.2).
+func deployOperation(step plan.Step, exists bool) (*linkv1.Operation, error) {
+	op := proto.CloneOf(step.Op)
+	serverSide := step.Manifest.Annotation("strategy.spinnaker.io/server-side-apply")
+	switch apply := op.GetApply(); {
+	case step.Ref.Name == "":
+		op = plan.AsCreate(op)
+	case diff.HasStrategy(step.Manifest, "recreate"):
+	case diff.HasStrategy(step.Manifest, "replace") && exists:
+		op.Operation = &linkv1.Operation_Replace{Replace: &linkv1.Replace{Namespace: apply.GetNamespace()}}
+	case serverSide == "force-conflicts" || strings.EqualFold(serverSide, "true"):
+		apply.ServerSide, apply.ForceConflicts = true, serverSide == "force-conflicts"
+	}
+	return plan.WithManifest(op, step.Manifest)
+}
+
+// dependsOnEarlierStep reports whether the dry run of step i failed only because an earlier step has not run, such as
+// the step that creates its namespace or updates its CRD.
+func dependsOnEarlierStep(p *plan.Plan, i int, a memberResult, results []resourceResult) bool {
+	earlier, found := p.FindCRDStep(i)
+	changes := func(r resourceResult) bool {
+		return r.ref == earlier.Ref && r.result.Action != diff.Unchanged && r.result.Action != diff.Unknown
+	}
+	if !found || !slices.ContainsFunc(results, changes) {
+		earlier, found = p.MissingDependency(i, a.errorMessage(nil))
+	}
+	return found && a.outcome.GetState() == linkv1.Outcome_STATE_DONE && slices.ContainsFunc(results, changes)
+}
