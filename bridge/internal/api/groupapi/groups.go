@@ -30,9 +30,11 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 	response := &adminv1.ListGroupsResponse{Stopped: g.Breaker.OpenReason()}
 	databaseAvailable := true
 	for _, s := range g.Groups.States() {
-		msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason}
-		for _, wave := range s.Waves {
-			msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave})
+		msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
+		for i, wave := range s.Waves {
+			msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
+				SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
+				MaxConcurrent: uint32(s.WaveSettings[i].MaxConcurrent)})
 		}
 		if row, isDynamic := g.Registry.FindDynamic(s.Name); isDynamic {
 			msg.Definition, msg.Actor, msg.Since = row.Definition, row.UpdatedBy,
@@ -93,10 +95,17 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 func (g *GroupsHandler) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
 	actor := admin.CallerFromContext(ctx).Actor()
-	if err := toConnectError(g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, newGroupAuthorizer(ctx))); err != nil {
-		return nil, err
+	name, err := g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, newGroupAuthorizer(ctx))
+	if err != nil {
+		return nil, toConnectError(err)
 	}
-	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
+	response := &adminv1.SetGroupResponse{}
+	for _, s := range g.Groups.States() {
+		if s.Name == name {
+			response.WaveProblem = s.WaveProblem
+		}
+	}
+	return connect.NewResponse(response), nil
 }
 
 // DeleteGroup deletes a dynamic group.

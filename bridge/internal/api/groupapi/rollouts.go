@@ -58,6 +58,12 @@ func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 		}
 		message.Waves[m.Wave-1].Members = append(message.Waves[m.Wave-1].Members, member)
 	}
+	for i, wave := range s.Waves[:min(len(s.Waves), len(message.GetWaves()))] {
+		message.Waves[i].SoakMs, message.Waves[i].MaxConcurrent = uint32(wave.Soak.Milliseconds()),
+			uint32(wave.MaxConcurrent)
+		message.Waves[i].SoakLeftMs = uint32(wave.SoakLeft.Milliseconds())
+	}
+	message.WaveWarnings = s.WaveWarnings
 	return message
 }
 
@@ -96,7 +102,7 @@ func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adm
 			switch m.Phase {
 			case rollout.Failed:
 				last.Accounts[m.Name] = m.Reason
-			case rollout.Progressing, rollout.Healthy, rollout.Applied:
+			case rollout.Progressing, rollout.Soaking, rollout.Healthy, rollout.Applied:
 				last.Accounts[m.Name] = ""
 			}
 		}

@@ -3,6 +3,7 @@ package statusapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
@@ -24,6 +25,14 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		return nil
 	}
 	groups := &doctor.GroupsStatus{UnavailableReasons: s.Groups.Problems()}
+	for _, state := range s.Groups.States() {
+		if state.WaveProblem != "" {
+			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
+				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem),
+				Fix:  "until then, every rollout of the group fails without changing anything",
+			})
+		}
+	}
 	if !s.Monitor.IsReady() || !s.Monitor.IsDatabaseUp() {
 		groups.RolloutsErr = errDatabaseUnavailable
 		return groups

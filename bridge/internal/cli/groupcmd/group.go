@@ -116,8 +116,9 @@ func printGroups(w io.Writer, list []*adminv1.Group) {
 			if n == 1 {
 				waves[i] = wave.GetAccounts()[0]
 			}
+			waves[i] += describeWaveSettings(wave)
 		}
 		output.PrintRow(w, g.GetName(), fmt.Sprint(accounts), strings.Join(waves, ", then "),
-			cmp.Or(g.GetActor(), "configuration"), cmp.Or(g.GetProblem(), describeLastRollback(g)))
+			cmp.Or(g.GetActor(), "configuration"), cmp.Or(g.GetProblem(), g.GetWaveProblem(), describeLastRollback(g)))
 	}
 }

@@ -115,7 +115,9 @@ func groupMembersByStatus(members []*adminv1.Rollout_Member) (statusGroups []mem
 
 // needsAttention reports whether the members failed, were skipped or keep the rollout waiting.
 func (s membersWithStatus) needsAttention() bool {
-	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending}, rollout.Phase(s.state))
+	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending},
+		rollout.Phase(s.state)) &&
+		(s.state != string(rollout.Soaking) || s.reason != "")
 }
 
 // displayText returns the member names for a table cell or a progress line. If there are many members and they need no
@@ -144,6 +146,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 		output.PrintRow(w, "DURATION", humantime.FormatShort(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
 	}
 	output.PrintRow(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
+	printWaveSettings(w, r)
 	if total == 0 {
 		return
 	}

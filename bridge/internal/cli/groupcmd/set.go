@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 )
@@ -66,11 +67,14 @@ To change a group that is defined in the bridge configuration, edit that configu
 			if err != nil {
 				return err
 			}
-			if _, err := cmdutil.Call(o, c, cmdutil.AdminClient.SetGroup, request); err != nil {
+			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.SetGroup, request)
+			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Saved group %s.\n", d.Name)
-			return nil
+			if problem := response.GetWaveProblem(); problem != "" {
+				cmdutil.Warnf(c, "every rollout of this group will fail: %s", output.OneLine(problem))
+			}
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { fmt.Fprintf(w, "Saved group %s.\n", d.Name) })
 		},
 	}
 	flags, d := set.Flags(), &f.definition

@@ -122,7 +122,7 @@ func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, breakerReason
 	var members, sizes []string
 	for _, wave := range g.GetWaves() {
 		members = append(members, wave.GetAccounts()...)
-		sizes = append(sizes, fmt.Sprint(len(wave.GetAccounts())))
+		sizes = append(sizes, fmt.Sprint(len(wave.GetAccounts()))+describeWaveSettings(wave))
 	}
 	output.PrintRow(w, "GROUP", g.GetName())
 	if o.IsWide() {
@@ -133,6 +133,9 @@ func printGroup(o *cmdutil.Options, w io.Writer, g *adminv1.Group, breakerReason
 	output.PrintRow(w, "WAVE SIZES", strings.Join(sizes, ", "))
 	if g.GetProblem() != "" {
 		output.PrintRow(w, "PROBLEM", g.GetProblem())
+	}
+	if g.GetWaveProblem() != "" {
+		output.PrintRow(w, "PROBLEM", g.GetWaveProblem())
 	}
 	if breakerReason != "" {
 		output.PrintRow(w, "PROBLEM", breakerReason)

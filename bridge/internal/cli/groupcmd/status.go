@@ -176,12 +176,14 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 				continue
 			case s.needsAttention():
 				describe(prefix, s)
-			default:
+			case s.state != string(rollout.Soaking):
 				done += len(s.names)
 			}
 			started = true
 		}
-		if started {
+		if isSoaking(wave) {
+			lines = append(lines, prefix+"soaking, "+describeSoakLeft(wave))
+		} else if started {
 			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
 				output.Pluralize(len(wave.GetMembers()), "cluster")))
 		}

@@ -112,8 +112,11 @@ func (g *Groups) groupAccounts(all []call.Account) (groups []call.Account) {
 // State lists the current members of a group, and whether Clouddriver can see the group.
 type State struct {
 	Name string
-	// Waves lists the members in rollout order.
-	Waves [][]string
+	// Waves lists the members in rollout order. WaveSettings has the settings of each of these waves.
+	Waves        [][]string
+	WaveSettings []groupspec.Wave
+	// WaveProblem is why the group's waves reject every rollout. It is empty if they are valid for the current members.
+	WaveProblem string
 	// HiddenReason is why the group is hidden from Clouddriver. It is empty if the group is visible.
 	HiddenReason string
 }
@@ -130,8 +133,9 @@ func (g *Groups) States() (states []State) {
 		if !complete {
 			problem = "" // Report no problem yet, because accounts that are still loading may be members.
 		}
-		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(accountNames(membersOf(&r, all))),
-			HiddenReason: problem})
+		state := State{Name: r.Name, HiddenReason: problem}
+		state.setWaves(&r, membersOf(&r, all), complete)
+		states = append(states, state)
 	}
 	return states
 }

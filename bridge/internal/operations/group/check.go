@@ -48,6 +48,8 @@ type checkedStep struct {
 // objectStatus is the health of one object at the time it was read. Its result is nil while the object is progressing.
 type objectStatus struct {
 	result *rollout.Result
+	// live is nil if the object could not be read or does not exist.
+	live plan.Object
 	// The remaining fields are set only for a progressing object. resourceVersion is empty if the object could not be
 	// read.
 	problem         rollout.Problem
@@ -100,7 +102,7 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 			return *o.result
 		}
 	}
-	return rollout.Result{Problem: withPrefix("not healthy after "+timeout.String()+": ", problem)}
+	return rollout.Result{Problem: problem.WithPrefix("not healthy after " + timeout.String() + ": ")}
 }
 
 // selectSteps returns the steps whose objects the health check reads, in the order in which it reads them.
@@ -203,7 +205,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		c.detail.Objects[key] = t
 	}
 	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
-		return objectStatus{result: &rollout.Result{Code: verdict, Problem: problemf(format, args...)}}
+		return objectStatus{result: &rollout.Result{Code: verdict, Problem: problemf(format, args...)}, live: live}
 	}
 	switch {
 	case live == nil && t.Ref.IsJobOrPod():
@@ -221,11 +223,15 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	status := c.groups.HealthPolicy.For(c.memberName).Assess(live, a.outcome.GetCauses())
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.outcome.GetCauses()) > 0)
-	problem := withPrefix(t.Ref.String()+": ", healthProblem(status, mayQuoteSecret))
+	problem := healthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
 	switch status.State {
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
 			live.NestedObject("status").StringField("phase") == "Succeeded"
+		if t.Ref.IsController() {
+			ready, _ := countPods(live)
+			t.Soak.ReadyPods = &ready
+		}
 		c.detail.Objects[key] = t
 		return finalResult(rollout.Success, "")
 	case health.Failed:
@@ -234,7 +240,8 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		}
 		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
 	}
-	o := objectStatus{problem: problem, resourceVersion: live.NestedObject("metadata").StringField("resourceVersion")}
+	o := objectStatus{live: live, problem: problem,
+		resourceVersion: live.NestedObject("metadata").StringField("resourceVersion")}
 	if status.TimeUntilFailure > 0 {
 		o.failsAt = time.Now().Add(status.TimeUntilFailure)
 	}
@@ -249,14 +256,4 @@ func healthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Pro
 		return rollout.Problem{Reason: redact.HealthMessage, Summary: redact.HealthMessage, Detail: reason}
 	}
 	return rollout.Problem{Reason: reason, Summary: truncate.Text(status.Summary, maxReasonLength)}
-}
-
-// withPrefix adds a prefix to each text of a problem that is not empty.
-func withPrefix(prefix string, p rollout.Problem) rollout.Problem {
-	for _, text := range []*string{&p.Reason, &p.Summary, &p.Detail} {
-		if *text != "" {
-			*text = prefix + *text
-		}
-	}
-	return p
 }

@@ -13,10 +13,10 @@
 //     plan (package substitution).
 //  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
 //  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
-//  4. dryrun.go validates the change in every member.
+//  4. dryrun.go validates the change in every member, and waves.go then divides the members into waves.
 //  5. save.go writes the journal, updates the desired state (desired.go) and orders overlapping rollouts (order.go).
 //  6. apply.go changes a member. After a takeover, apply_resume.go completes the steps that were in flight.
-//  7. check.go waits until the member is healthy.
+//  7. check.go waits until the member is healthy. After the wave, soak.go and soak_pods.go check that it stays healthy.
 //  8. finish.go reports the result, with the commands' output (output.go).
 //
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
@@ -28,6 +28,8 @@
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
 //     kind restrictions do not allow.
+//   - Except in an undo, a wave with a selector is left out only if its members have nothing to change or no wave
+//     follows.
 //   - A member is healthy only while its objects still have the fingerprints that this rollout left.
 //   - Of two rollouts that change the same object in the same member, the older one stops before the newer one starts.
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's

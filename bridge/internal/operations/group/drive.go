@@ -40,6 +40,7 @@ type actionDriver struct {
 
 	lastProgressLine string
 	lastProgressWave int
+	lastSoakWave     int
 	lastProgressAt   time.Time
 }
 
@@ -122,6 +123,11 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			})
 			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
 		})
+	case rollout.SoakCheck:
+		d.actionGoroutines.Go(func() {
+			r := d.soakMember(d.workCtx, a)
+			d.sendEvent(func() { m.RecordSoakResult(time.Now(), a.Member, r) })
+		})
 	case rollout.Save:
 		if a.State.Stopping {
 			d.applies.cancelWaits()
@@ -189,9 +195,18 @@ func (d *actionDriver) reportProgress() {
 	if d.onProgress == nil {
 		return
 	}
-	state, since := d.machine.State(), time.Since(d.lastProgressAt)
-	if state.Outcome != rollout.Running || state.StartedWaveCount == d.lastProgressWave && since < minProgressInterval {
+	// Report the start of a wave and the start of its soak immediately.
+	wave, soaking := d.machine.CurrentWave()
+	since := time.Since(d.lastProgressAt)
+	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) && since < minProgressInterval {
 		return
+	}
+	state := d.machine.State()
+	if state.Outcome != rollout.Running {
+		return
+	}
+	if soaking {
+		d.lastSoakWave = wave
 	}
 	if line := state.Progress(); line != "" && (line != d.lastProgressLine || since >= maxProgressInterval) {
 		d.lastProgressLine, d.lastProgressWave, d.lastProgressAt = line, state.StartedWaveCount, time.Now()

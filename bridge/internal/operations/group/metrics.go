@@ -7,7 +7,10 @@ import (
 )
 
 // metrics are the Prometheus metrics of groups.
-type metrics struct{ rolloutsByOutcome *prometheus.CounterVec }
+type metrics struct {
+	rolloutsByOutcome *prometheus.CounterVec
+	soakFailures      prometheus.Counter
+}
 
 func newMetrics(registry prometheus.Registerer) *metrics {
 	m := &metrics{rolloutsByOutcome: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -20,7 +23,13 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Rejected, rollout.Stopped} {
 		m.rolloutsByOutcome.WithLabelValues(string(outcome)) // Initialize to 0, so that the first increase is visible.
 	}
-	registry.MustRegister(m.rolloutsByOutcome)
+	m.soakFailures = prometheus.NewCounter(prometheus.CounterOpts{
+		Namespace: "fairlead",
+		Subsystem: "bridge",
+		Name:      "group_soak_failures_total",
+		Help:      "Group members that became unhealthy or lost their change during a soak.",
+	})
+	registry.MustRegister(m.rolloutsByOutcome, m.soakFailures)
 	return m
 }
 

@@ -91,7 +91,8 @@ type trackedObject struct {
 	ExpectedFingerprint *plan.Fingerprint `json:"expected,omitempty"`
 	FingerprintAfter    *plan.Fingerprint `json:"after,omitempty"`
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
-	RanToCompletion bool `json:"finished,omitempty"`
+	RanToCompletion bool         `json:"finished,omitempty"`
+	Soak            soakedObject `json:"soak,omitzero"`
 }
 
 func (m *memberDetail) clone() *memberDetail {

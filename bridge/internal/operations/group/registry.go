@@ -141,26 +141,26 @@ func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
 	return r.dynamicRows[i], true
 }
 
-// Set creates or updates a group. The change takes effect on this bridge immediately. authorize must accept both the
-// new definition and the one that it replaces.
-func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
+// Set creates or updates a group, and returns its name. The change takes effect on this bridge immediately.
+// authorize must accept both the new definition and the one that it replaces.
+func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) (string, error) {
 	if len(definition) > maxDefinitionBytes {
-		return fmt.Errorf("%w: the definition has %d bytes, and the limit is %d; select members by label instead of "+
+		return "", fmt.Errorf("%w: the definition has %d bytes, and the limit is %d; select members by label instead of "+
 			"by name, or define the group in the bridge configuration", ErrInvalidDefinition, len(definition),
 			maxDefinitionBytes)
 	}
 	spec, err := r.parseDefinition(definition)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalidDefinition, err)
+		return "", fmt.Errorf("%w: %w", ErrInvalidDefinition, err)
 	}
 	if err := authorize(spec); err != nil {
-		return err
+		return "", err
 	}
 	if containsName(r.configuredSpecs(), spec.Name) {
-		return fmt.Errorf("group %q: %w", spec.Name, ErrDefinedInConfig)
+		return "", fmt.Errorf("group %q: %w", spec.Name, ErrDefinedInConfig)
 	}
 	if err := r.Refresh(ctx); err != nil {
-		return err
+		return "", err
 	}
 	row := store.Group{Name: spec.Name, Definition: definition, UpdatedBy: actor}
 	if current, exists := r.FindDynamic(spec.Name); exists {
@@ -169,9 +169,9 @@ func (r *Registry) Set(ctx context.Context, definition, actor string, authorize 
 		err = r.create(ctx, row)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	return r.Refresh(ctx)
+	return spec.Name, r.Refresh(ctx)
 }
 
 // create stores a new group, unless another group or an account already has its name.

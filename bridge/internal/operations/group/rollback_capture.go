@@ -75,7 +75,7 @@ func (e *execution) checkPreviousState(ctx context.Context, member string) rollo
 
 func previousStateFailure(problem rollout.Problem) rollout.Result {
 	return rollout.Result{NothingChanged: true,
-		Problem: withPrefix("cannot store the previous state, which autoRollback requires: ", problem)}
+		Problem: problem.WithPrefix("cannot store the previous state, which autoRollback requires: ")}
 }
 
 // storePreviousState stores the member's objects before the first change. If that fails, the rollout continues only if
@@ -146,7 +146,8 @@ func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (
 		refs, a := r.readStepObjects(ctx, step)
 		if !a.ok() {
 			r.recordDisconnected(a)
-			return withPrefix(step.Ref.String()+": ", a.toProblem(nil, step.MayTouchSecret)), false
+			problem := a.toProblem(nil, step.MayTouchSecret)
+			return problem.WithPrefix(step.Ref.String() + ": "), false
 		}
 		if mayBeChanged && step.Ref.Name == "" {
 			r.entries = append(r.entries, rollback.Entry{Ref: step.Ref, IsUncertain: true})

@@ -46,8 +46,8 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 	stored, err := e.groups.Journal.RolloutSignals(ctx, e.id)
 	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll
 	signals.StopReason = cmp.Or(stored.StopReason, superseded)
-	// Check for a freeze or an open circuit breaker only while some members still have to be changed.
-	if signals.StopReason == "" && a.State.CountMembers(rollout.Pending, rollout.Applying) > 0 {
+	// Check for a freeze or an open circuit breaker only while some members still have to be changed or to soak.
+	if signals.StopReason == "" && a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0 {
 		signals.StopReason = e.groups.stopReason(ctx, e.spec.Name, a.State.Members,
 			a.State.CountMembers(rollout.Applying) > 0)
 	}

@@ -86,7 +86,13 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 		var resume string
 		ctx = call.WithResumption(ctx, call.Resumption{SendToken: func(id string) { resume = id }})
 		runOn(ctx, b.groups(), applySecret, true)
-		w.intercept, w.specs[0].MaximumFailures = nil, 0
+		// A second failure exceeds the limit only if the first failure still counts.
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetApply() != nil && member == "shop-29" {
+				return serverError("Invalid", secretValue), "", nil
+			}
+			return nil, "", nil
+		}
 		_, problem := w.resumeCommand(t, applySecret, resume)
 		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != "stopped" {
 			t.Errorf("the resumed change is %s and reports %q", w.journal[resume].State, problem)

@@ -62,7 +62,7 @@ func (e *execution) start(ctx context.Context) (executionResult, error) {
 	for _, member := range members {
 		e.recordClaims(member.Name, e.memberDetail(member.Name))
 	}
-	m := rollout.New(time.Now(), e.machineConfig(), members)
+	m := e.newMachine(ctx, members)
 	if reason := e.groups.stopReason(ctx, e.spec.Name, nil, true); reason != "" {
 		m.Stop(reason)
 	}
@@ -282,7 +282,7 @@ func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResu
 
 func (e *execution) machineConfig() rollout.Config {
 	c := rollout.Config{
-		SplitWaves: e.spec.SplitWaves, MaxFailures: max(0, e.spec.MaximumFailures-e.earlierStages.failedMemberCount),
+		MaxFailures:   max(0, e.spec.MaximumFailures-e.earlierStages.failedMemberCount),
 		MaxConcurrent: maxConcurrentMembers, HealthTimeout: e.spec.Settle,
 		LastWaveHealthTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), ReplanEachWave: e.replanEachWave,
 		PlannedWave: e.plannedWave,

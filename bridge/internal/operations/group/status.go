@@ -30,6 +30,9 @@ type RolloutStatus struct {
 	Diff *diff.Report
 	// Rollback is nil unless the rollout has been, is being, or is about to be rolled back.
 	Rollback *rollback.Report
+	// Waves has the settings and the soak of each wave. WaveWarnings names the chosen waves that were left out.
+	Waves        []rollout.Wave
+	WaveWarnings []string
 }
 
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
@@ -100,6 +103,7 @@ func (r *journalRecord) status() RolloutStatus {
 		ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
 		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
 		Members: r.state.Members, Diff: r.summary.Diff, Rollback: r.rollback,
+		Waves: r.state.Waves, WaveWarnings: r.state.WaveWarnings,
 	}
 }
 

@@ -1,6 +1,7 @@
 package groupspec
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +15,12 @@ func (s *Spec) Selects(name, zone string, labels map[string]string) bool {
 		len(s.Zones) > 0 && !glob.MatchAny(s.Zones, zone) {
 		return false
 	}
-	for label, pattern := range s.Labels {
+	return matchLabels(s.Labels, labels)
+}
+
+// matchLabels reports whether labels has a matching value for every pattern.
+func matchLabels(patterns, labels map[string]string) bool {
+	for label, pattern := range patterns {
 		if value, found := labels[label]; !found || !glob.Match(pattern, value) {
 			return false
 		}
@@ -32,4 +38,24 @@ func (s *Spec) DescribeSelector() string {
 		text += " with " + label + "=" + s.Labels[label]
 	}
 	return text
+}
+
+func (s *WaveSelector) matches(name string, labels map[string]string) bool {
+	return (len(s.Accounts) == 0 || glob.MatchAny(s.Accounts, name)) && matchLabels(s.Labels, labels)
+}
+
+// String returns the account and label patterns for use in a message. It abbreviates a long list of accounts.
+func (s *WaveSelector) String() string {
+	const maxListedPatterns = 3
+	var parts []string
+	if n := len(s.Accounts); n > maxListedPatterns {
+		parts = append(parts, fmt.Sprintf("accounts %s and %d more", strings.Join(s.Accounts[:maxListedPatterns], ", "),
+			n-maxListedPatterns))
+	} else if n > 0 {
+		parts = append(parts, "accounts "+strings.Join(s.Accounts, ", "))
+	}
+	for _, label := range slices.Sorted(maps.Keys(s.Labels)) {
+		parts = append(parts, "label "+label+"="+s.Labels[label])
+	}
+	return strings.Join(parts, ", ")
 }

@@ -110,5 +110,6 @@ func (s *Spec) Validate(others []Spec) (problems []error) {
 	if slices.ContainsFunc(others, func(other Spec) bool { return accountname.Conflict(other.Name, s.Name) }) {
 		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
 	}
+	problems = append(problems, s.validateWaves()...)
 	return append(problems, s.validateValues()...)
 }

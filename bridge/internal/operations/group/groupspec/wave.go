@@ -12,6 +12,10 @@ import (
 // allMembers is the size of a wave that updates all remaining members.
 const allMembers = "all"
 
+// maxTotalSoak limits the soak times of all waves together. It leaves five minutes of Orca's one-hour task timeout for
+// the preflight and the waves.
+const maxTotalSoak = 55 * time.Minute
+
 // Wave describes one wave of a rollout. A wave has either a selector or a size.
 type Wave struct {
 	// Accounts and Share are the cumulative size: the number of members that are updated by the end of the wave. The
@@ -60,19 +64,24 @@ func (w Wave) formatSize() string {
 	return fmt.Sprintf("%.0f%%", w.Share*100)
 }
 
-// SplitWaves splits members into waves, in order. No wave is empty.
-func (s *Spec) SplitWaves(members []string) (waves [][]string) {
-	start := 0
-	for _, w := range append(slices.Clone(s.Waves), Wave{Share: 1}) {
-		if end := w.cumulativeSize(len(members)); end > start {
-			waves = append(waves, members[start:end])
-			start = end
-		}
+// TotalSoak returns the sum of the soak times of all waves.
+func (s *Spec) TotalSoak() (total time.Duration) {
+	for _, w := range s.Waves {
+		total += min(w.Soak, math.MaxInt64-total) // Do not overflow.
 	}
-	return waves
+	return total
 }
 
-// cumulativeSize returns how many of total members are updated by the end of the wave.
-func (w Wave) cumulativeSize(total int) int {
-	return min(total, max(1, w.Accounts, int(math.Ceil(w.Share*float64(total)))))
+// validateWaves returns the problems that the waves have regardless of the group's members.
+func (s *Spec) validateWaves() (problems []error) {
+	if total := s.TotalSoak(); total > maxTotalSoak {
+		problems = append(problems, fmt.Errorf("waves: the soak times add up to %s, but the limit is %s, because Orca "+
+			"waits only one hour for a rollout; for a longer wait, use two groups with a Wait stage between them",
+			formatDuration(total), formatDuration(maxTotalSoak)))
+	}
+	if i := slices.IndexFunc(s.Waves, func(w Wave) bool { return w.Soak > 0 }); i >= 0 && s.Settle == 0 {
+		problems = append(problems, fmt.Errorf("waves[%d].soak: a soak of %s needs health checks, which settle: 0s "+
+			"disables; remove one of the settings", i, formatDuration(s.Waves[i].Soak)))
+	}
+	return problems
 }

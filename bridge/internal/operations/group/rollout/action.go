@@ -26,6 +26,15 @@ type HealthCheck struct {
 	VerifyAllObjects bool
 }
 
+// SoakCheck verifies that a member stays healthy for Duration. Report the result with Machine.RecordSoakResult. The
+// result is Success only if the member was seen healthy for the whole time.
+type SoakCheck struct {
+	Member   string
+	Duration time.Duration
+	// IsLast is true if a success completes the member's soak.
+	IsLast bool
+}
+
 // Save writes the state to the journal and reads the Signals. Report the result with Machine.RecordSaveSuccess or
 // Machine.RecordSaveFailure. Only one Save is in flight at a time.
 type Save struct {
@@ -37,6 +46,8 @@ type Save struct {
 // Replan requests new plans for the members of a wave, because their current plans may be outdated. The machine returns
 // no further actions. The caller gets the new plans, and then calls Resume with Config.PlannedWave set to Wave.
 type Replan struct {
+	// Wave identifies the plans. It is the wave's number, except for the later batches of a wave with a concurrency
+	// limit (see State.nextPlanID). The caller must not interpret it.
 	Wave    int
 	Members []string
 }
@@ -47,6 +58,7 @@ type Finish struct{ State State }
 func (DryRun) action()      {}
 func (Apply) action()       {}
 func (HealthCheck) action() {}
+func (SoakCheck) action()   {}
 func (Save) action()        {}
 func (Replan) action()      {}
 func (Finish) action()      {}
@@ -66,6 +78,8 @@ const (
 	// Deferred means that an Apply changed nothing, because Machine.MayChange returned false just before the first
 	// change. The machine repeats the Apply once changes are allowed again.
 	Deferred
+	// Unknown means that a SoakCheck could not tell whether the member is healthy. The time does not count as soaked.
+	Unknown
 )
 
 // Result is the result of an action on a member.

@@ -7,16 +7,21 @@
 //
 // A rollout first dry-runs the change in every member. It then applies the change wave by wave:
 //
-//	pending ─▶ applying ─▶ progressing ─▶ healthy
-//	   │          ├──▶ applied (health is not checked)
-//	   ▼          ▼            ▼
-//	skipped     failed       failed
+//	pending ─▶ applying ─▶ progressing ─▶ healthy ─▶ soaking ─▶ healthy
+//	   │          ├──▶ applied (health is not checked)  │
+//	   ▼          ▼            ▼                        ▼
+//	skipped     failed       failed                   failed
 //
 // Invariants:
 //   - If any member rejects the dry run, no member is changed.
 //   - A wave starts only after every earlier member has either failed or passed a repeated health check, and only while
 //     the failures are within the limit. The health checks are repeated again if a member is changed long after its
 //     wave started.
+//   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
+//     which a member's health is unknown does not count, and a completed soak is not repeated.
+//   - In a wave with a concurrency limit, at most that many members are applying or progressing. The others stay
+//     pending, also in the journal.
+//   - The waves and the [Policy] are stored when the dry run has passed, and never change afterward.
 //   - The journal records a member as applying before the member is changed. A machine that resumes from the journal
 //     can therefore identify every member that may have the change, and marks its Apply actions as resumed.
 //   - No member is changed without a recent journal write that found no stop request and no older rollout of the same

@@ -21,7 +21,7 @@ const (
 	healthTTL = 2 * time.Second
 	// verificationTTL is how long members may be changed after the earlier waves were last verified as healthy. The
 	// limit is needed because a member can be changed long after its wave started: after a pause, a database outage or
-	// a takeover, or in a wave with more than Config.MaxConcurrent members.
+	// a takeover, or in a wave with more members than a concurrency limit allows.
 	verificationTTL = 10 * time.Second
 	// planTTL is how long the members' plans stay valid while the rollout waits. After a longer wait, the clusters may
 	// have changed, so the next wave needs new plans.
@@ -92,7 +92,7 @@ func (m *Machine) updateWaitReason(now time.Time) {
 		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
 			"or Orca is restarting"
 	}
-	waiting := reason != "" || m.isPaused(now) || m.state.CountMembers(Progressing) > 0
+	waiting := reason != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking) > 0
 	if waiting && now.Sub(m.gate.createdAt) > planTTL {
 		m.gate.hasStalePlans = true
 	}
@@ -103,14 +103,16 @@ func (m *Machine) updateWaitReason(now time.Time) {
 }
 
 // startNextWave marks the members of the next wave as applying, once that wave may start. Until then, it returns the
-// health checks or the Replan that must come first. It is called only between waves.
+// health checks or the Replan that must come first. It is called only while no member is applying or
+// progressing. If members of the current wave are still waiting, it starts their next batch in the same way.
 func (m *Machine) startNextWave(now time.Time) []Action {
-	g, wave := &m.gate, m.state.StartedWaveCount+1
+	g, wave := &m.gate, m.state.nextWave()
+	isPlanned := m.cfg.PlannedWave == m.state.nextPlanID()
 	if g.waveEndedAt.IsZero() {
 		g.waveEndedAt = now
 	}
-	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWaveDuration
-	needsPlans := m.cfg.ReplanEachWave && (wave != m.cfg.PlannedWave || g.hasStalePlans)
+	needsPoll := m.state.StartedWaveCount > 0 && !isPlanned && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWaveDuration
+	needsPlans := m.cfg.ReplanEachWave && (!isPlanned || g.hasStalePlans)
 	if !m.signalsAllowChange(now) || needsPoll && m.journal.signals.OrcaHasPolled &&
 		m.journal.orcaPolledAt.Before(g.waveEndedAt) || needsPlans && m.mustWaitForPreviousOwner(now) {
 		g.recheckStartedAt = time.Time{}
@@ -125,16 +127,10 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 			return nil
 		}
 		m.finished = true
-		return []Action{Replan{Wave: wave, Members: m.state.MemberNamesInWave(wave)}}
+		return []Action{Replan{Wave: m.state.nextPlanID(), Members: m.state.nextBatch(wave)}}
 	}
-	for i := range m.state.Members {
-		if member := &m.state.Members[i]; member.Wave == wave {
-			member.Phase, member.Changed = Applying, true
-		}
-	}
+	m.startBatch(wave)
 	m.state.StartedWaveCount = wave
-	m.journal.version++
-	m.journal.requiredVersion = m.journal.version
 	g.waveStartedAt, g.waveEndedAt, g.recheckStartedAt, g.verifiedAt = now, time.Time{}, time.Time{}, now
 	return nil
 }

@@ -4,8 +4,10 @@ import "time"
 
 // Config is the policy of one rollout.
 type Config struct {
-	// SplitWaves divides the members that passed the dry run into waves.
-	SplitWaves  func(members []string) [][]string
+	// PlanWaves divides the members that passed the dry run, which are the pending members, into waves. An error
+	// rejects
+	// the rollout. Resume does not need PlanWaves.
+	PlanWaves   func(members []Member) (WavePlan, error)
 	MaxFailures int
 	// MaxConcurrent limits the number of members in which a dry run or an apply runs at the same time.
 	MaxConcurrent int
@@ -13,7 +15,7 @@ type Config struct {
 	// wave. Zero disables the health check.
 	HealthTimeout, LastWaveHealthTimeout time.Duration
 	// ReplanEachWave is true if each wave needs new plans, because the plans depend on the current state of the
-	// clusters. PlannedWave is the wave for which the current plans were made.
+	// clusters. PlannedWave is the Replan.Wave for which the current plans were made.
 	ReplanEachWave bool
 	PlannedWave    int
 }
@@ -48,6 +50,7 @@ type memberRuntime struct {
 	// justApplied is true if this machine has applied the change and has not checked the member's health yet.
 	justApplied bool
 	healthyAt   time.Time
+	soak        memberSoak
 }
 
 // New returns the machine of a new rollout. Each member is Pending, or already Skipped or Failed.
@@ -57,17 +60,22 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 	return m
 }
 
-// Resume returns a machine that continues from the state in the journal.
+// Resume returns a machine that continues from the state in the journal. The stored policy overrides cfg.
 func Resume(now time.Time, cfg Config, state State) *Machine {
+	if p := state.Policy; p != nil {
+		cfg.MaxFailures, cfg.HealthTimeout = p.MaxFailures, p.HealthTimeout
+		cfg.LastWaveHealthTimeout = p.LastWaveHealthTimeout
+	}
 	m := newMachine(now, cfg, state)
 	m.dryRunPassed, m.journal.resumed = true, true
 	// If the rollout is resumed with new plans, no previous owner can still be changing a failed member. A machine
 	// returns Replan only after it has waited for all previous owners.
-	replanned := cfg.PlannedWave > state.StartedWaveCount
+	replanned := cfg.PlannedWave == state.nextPlanID()
 	for i, member := range m.state.Members {
 		m.memberRuntimes[i].resumed = member.Phase == Applying
 		m.memberRuntimes[i].previousOwnerMayApply = member.Phase == Applying || member.Phase == Failed &&
 			member.Changed && !replanned
+		m.memberRuntimes[i].soak.left = state.Wave(member.Wave).SoakLeft
 	}
 	return m
 }
@@ -86,6 +94,13 @@ func newMachine(now time.Time, cfg Config, state State) *Machine {
 
 // State returns a copy of the current state.
 func (m *Machine) State() State { return m.state.Clone() }
+
+// CurrentWave returns the number of the last wave that has started, and reports whether that wave is soaking. Unlike
+// State, it copies nothing.
+func (m *Machine) CurrentWave() (wave int, soaking bool) {
+	wave = m.state.StartedWaveCount
+	return wave, m.state.Wave(wave).SoakLeft > 0 && m.state.CountMembers(Soaking) > 0
+}
 
 // Next returns the actions to start. Call it after each event and at least every TickInterval.
 func (m *Machine) Next(now time.Time) (actions []Action) {
@@ -175,6 +190,8 @@ func (m *Machine) failMember(i int, r Result) {
 		m.Stop("a resource in the rollout was changed by someone else")
 	case m.state.CountMembers(Failed) > m.cfg.MaxFailures:
 		m.Stop("")
+	default:
+		m.stopIfRequiredWaveFailed(m.state.Members[i].Wave)
 	}
 }
 
@@ -194,8 +211,8 @@ func (m *Machine) healthTimeout(i int) time.Duration {
 
 // countInFlight returns the number of members in a phase that have an action in flight.
 func (m *Machine) countInFlight(phase Phase) (n int) {
-	for i, member := range m.state.Members {
-		if member.Phase == phase && m.memberRuntimes[i].actionInFlight {
+	for i := range m.state.Members {
+		if m.memberRuntimes[i].actionInFlight && m.state.Members[i].Phase == phase {
 			n++
 		}
 	}
@@ -206,12 +223,11 @@ func (m *Machine) countInFlight(phase Phase) (n int) {
 // error names all clusters that reject it. When all dry runs have ended, it either rejects the rollout or assigns the
 // members to waves.
 func (m *Machine) dryRunMembers() (actions []Action) {
-	busy := m.countInFlight(Pending)
-	var passed []string
+	busy, passed := m.countInFlight(Pending), 0
 	for i, member := range m.state.Members {
 		switch w := &m.memberRuntimes[i]; {
 		case w.dryRunPassed:
-			passed = append(passed, member.Name)
+			passed++
 		case member.Phase == Pending && !w.actionInFlight && busy < m.cfg.MaxConcurrent && !m.state.Stopping &&
 			!m.failedBeforeDryRun:
 			w.actionInFlight = true
@@ -223,16 +239,11 @@ func (m *Machine) dryRunMembers() (actions []Action) {
 	case busy > 0:
 	case m.state.Stopping || m.state.CountMembers(Failed) > 0:
 		m.end(Rejected)
-	case len(passed) == 0:
+	case passed == 0:
 		m.Stop("no member is available")
 		m.end(Rejected)
 	default:
-		for wave, names := range m.cfg.SplitWaves(passed) {
-			for _, name := range names {
-				m.state.Members[m.indexByName[name]].Wave = wave + 1
-			}
-		}
-		m.dryRunPassed = true
+		m.assignWaves()
 	}
 	return actions
 }
@@ -248,9 +259,15 @@ func (m *Machine) advance(now time.Time) []Action {
 		return nil
 	}
 	m.updateWaitReason(now)
+	m.startWaitingMembers(now)
 	actions := m.runWave(now)
 	if m.state.CountMembers(Applying, Progressing) > 0 {
 		return actions
+	}
+	if !m.state.hasWaitingMembers() {
+		if checks, complete := m.soakWave(now); !complete {
+			return append(actions, checks...)
+		}
 	}
 	if m.state.CountMembers(Pending) > 0 {
 		return append(actions, m.startNextWave(now)...)
@@ -304,6 +321,8 @@ func (m *Machine) finishStopping(now time.Time) {
 	started := 0
 	for i := range m.state.Members {
 		switch member := &m.state.Members[i]; {
+		case member.Phase == Soaking:
+			member.Phase = lastKnownPhase(*member)
 		case member.Phase != Applying:
 		case m.memberRuntimes[i].resumed:
 			m.setPhase(i, Failed, Problem{Reason: "outcome unknown: the bridge stopped during the change"})

@@ -20,7 +20,7 @@ type script struct {
 
 func scriptConfig() Config {
 	return Config{
-		SplitWaves:    func(members []string) [][]string { return canaryThen(2, members) },
+		PlanWaves:     canaryThen(2),
 		MaxConcurrent: 1, HealthTimeout: time.Minute, LastWaveHealthTimeout: time.Minute,
 	}
 }

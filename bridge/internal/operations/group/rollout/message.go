@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 )
 
 const (
@@ -44,8 +45,9 @@ func (s State) Error(detailed bool) string {
 	return summary + s.formatMembers(phase, detailed)
 }
 
-// Warnings returns the messages about the members that were skipped or failed in a successful rollout.
+// Warnings returns the messages about the waves and members that were skipped or failed in a successful rollout.
 func (s State) Warnings(detailed bool) (warnings []string) {
+	warnings = append(warnings, s.WaveWarnings...)
 	if n := s.CountMembers(Skipped); n > 0 {
 		warnings = append(warnings,
 			fmt.Sprintf("%d of %d clusters were skipped", n, len(s.Members))+s.formatMembers(Skipped, detailed))
@@ -73,12 +75,20 @@ func (s State) Progress() string {
 		wave.CountMembers(Healthy,
 			Applied),
 		len(wave.Members))
+	if n := wave.CountMembers(Soaking); n > 0 {
+		current := s.Wave(s.StartedWaveCount)
+		line = fmt.Sprintf("wave %d of %d: %d of %d clusters soaking, %s", s.StartedWaveCount, s.WaveCount(), n,
+			len(wave.Members), DescribeSoakLeft(current.SoakLeft, current.Soak))
+	}
+	if n := wave.CountMembers(Pending); n > 0 {
+		line += fmt.Sprintf(", %d queued (maxConcurrent is %d)", n, s.Wave(s.StartedWaveCount).MaxConcurrent)
+	}
 	if n := wave.CountMembers(Failed); n > 0 {
 		line += fmt.Sprintf(", %d failed", n)
 	}
 	var waiting []Member
 	for _, m := range s.Members {
-		if m.Phase == Progressing && m.Reason != "" {
+		if (m.Phase == Progressing || m.Phase == Soaking) && m.Reason != "" {
 			waiting = append(waiting, m)
 		}
 	}
@@ -90,6 +100,16 @@ func (s State) Progress() string {
 		return line + "; waiting for " + reasons
 	}
 	return fmt.Sprintf("%s; waiting for %d clusters: %s", line, len(waiting), reasons)
+}
+
+// DescribeSoakLeft returns the progress of a soak, such as "3m30s of 5m0s left". It rounds the time left up, so that a
+// log of the changes stays short.
+func DescribeSoakLeft(left, soak time.Duration) string {
+	step := 5 * time.Second
+	if left > time.Minute {
+		step = 30 * time.Second
+	}
+	return fmt.Sprintf("%s of %s left", min(soak, (left+step-1).Truncate(step)), soak)
 }
 
 // formatMembers returns a list with the names and reasons of the members that are in the given phase. SummarizeReasons

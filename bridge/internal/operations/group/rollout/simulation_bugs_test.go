@@ -29,6 +29,28 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 				o.m.memberRuntimes[i].healthyAt = o.w.clock()
 			}
 		}},
+		{"counts unknown health as soaked", ruleSoak, func(o *owner) {
+			for i, member := range o.m.state.Members {
+				if member.Phase == Soaking && member.Reason != "" {
+					o.m.memberRuntimes[i].soak.left = 0
+				}
+			}
+		}},
+		{"forgets a completed soak", ruleSoakOnce, func(o *owner) {
+			if s := o.m.state; o.resumedAt == o.w.now && s.StartedWaveCount > 0 {
+				s.Waves[s.StartedWaveCount-1].SoakLeft = s.Wave(s.StartedWaveCount).Soak
+			}
+		}},
+		{"exceeds the concurrency limit", ruleConcurrency, func(o *owner) {
+			for i := range o.m.state.Waves {
+				o.m.state.Waves[i].MaxConcurrent = 0
+			}
+		}},
+		{"tolerates the failure of a required wave", ruleRequired, func(o *owner) {
+			for i := range o.m.state.Waves {
+				o.m.state.Waves[i].Required = false
+			}
+		}},
 		{"keeps outdated plans", rulePlans, func(o *owner) { o.m.gate.hasStalePlans = false }},
 		{"forgets that an apply is resumed", ruleAtMostOnce, func(o *owner) {
 			for i := range o.m.memberRuntimes {

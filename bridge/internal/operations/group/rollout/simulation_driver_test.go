@@ -135,6 +135,7 @@ func (o *owner) start(action Action) {
 		o.dryRun(a)
 	case Apply:
 		o.checkApply(a)
+		o.checkWaveSettings(a)
 		o.writes++
 		o.apply(a, func(result Result) {
 			o.writes--
@@ -143,6 +144,9 @@ func (o *owner) start(action Action) {
 		})
 	case HealthCheck:
 		o.check(a, w.now+a.Timeout, "")
+	case SoakCheck:
+		o.checkSoakStart(a)
+		o.soak(a)
 	case Save:
 		o.writes++
 		o.save(a, func(signals Signals, ok bool) {
@@ -160,6 +164,9 @@ func (o *owner) start(action Action) {
 		if o.ended = true; r.owner == o {
 			w.reached[replanned]++
 			r.plannedWave = a.Wave
+			for _, name := range a.Members {
+				r.targets[name].replanned = true
+			}
 			w.reconnect(r, 2*time.Second)
 		}
 	case Finish:
@@ -174,7 +181,7 @@ func (o *owner) start(action Action) {
 func (o *owner) recordResult(member string, result Result) {
 	o.w.logf("%s: %s answers %+v", o, member, result)
 	if result.Code != Success {
-		o.failed[member] = true
+		o.failed[member], o.r.targets[member].failed = true, true
 		o.sawConflict = o.sawConflict || result.Code == Conflict
 	}
 }

@@ -21,16 +21,20 @@ const (
 type rule string
 
 const (
-	rulePreflight  rule = "no member changes unless all members accept the dry run"
-	ruleWaves      rule = "a wave is untouched until earlier members are healthy or have failed within the limit"
-	rulePlans      rule = "a wave starts with recent plans that were made for it"
-	ruleAtMostOnce rule = "a rollout changes a member at most once"
-	ruleSuccess    rule = "success means that all members succeeded, within the limit"
-	ruleStop       rule = "no member starts later than 15s after a stop"
-	ruleOrder      rule = "an older rollout never overwrites a newer one"
-	ruleChanged    rule = "every changed member is marked as changed"
-	ruleEnds       rule = "every rollout ends"
-	ruleSurvives   rule = "a healthy rollout survives restarts and short outages"
+	rulePreflight   rule = "no member changes unless all members accept the dry run"
+	ruleWaves       rule = "a wave is untouched until earlier members are healthy or have failed within the limit"
+	rulePlans       rule = "a wave starts with recent plans that were made for it"
+	ruleAtMostOnce  rule = "a rollout changes a member at most once"
+	ruleSuccess     rule = "success means that all members succeeded, within the limit"
+	ruleStop        rule = "no member starts later than 15s after a stop"
+	ruleOrder       rule = "an older rollout never overwrites a newer one"
+	ruleChanged     rule = "every changed member is marked as changed"
+	ruleSoak        rule = "a rollout continues only after the members of a wave were seen healthy for its soak time"
+	ruleSoakOnce    rule = "a completed soak is not repeated"
+	ruleConcurrency rule = "at most maxConcurrent members of a wave are changed but not healthy"
+	ruleRequired    rule = "no member changes after all members of a required wave have failed"
+	ruleEnds        rule = "every rollout ends"
+	ruleSurvives    rule = "a healthy rollout survives restarts and short outages"
 )
 
 func (w *world) violate(r rule, format string, args ...any) {
@@ -144,6 +148,8 @@ func (o *owner) checkSuccess(s State) {
 		case o.failed[member.Name] || t.skipped && member.Phase == Skipped:
 		case !t.applied || timeout > 0 && t.healthyAt == 0:
 			w.violate(ruleSuccess, "%s is %s, but %s did not succeed", o, s.Outcome, t.name)
+		case t.soaked < w.settings(member.Wave).Soak:
+			w.violate(ruleSoak, "%s is %s, but %s soaked for only %s", o, s.Outcome, t.name, t.soaked)
 		default:
 			succeeded++
 		}
@@ -158,7 +164,7 @@ func (o *owner) checkSuccess(s State) {
 func (w *world) checkResult(r *request) {
 	s := *r.result
 	w.checkChanged(r, s, "result")
-	if s.Outcome == Running || s.CountMembers(Applying) > 0 {
+	if s.Outcome == Running || s.CountMembers(Applying, Soaking) > 0 {
 		w.violate(ruleEnds, "%s has the unfinished result %+v", r.id, s)
 	}
 	if w.benign && r.index == len(w.requests)-1 && s.Outcome != Complete {

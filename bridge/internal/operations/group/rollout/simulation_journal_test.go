@@ -108,7 +108,7 @@ func (o *owner) save(a Save, done func(Signals, bool)) {
 				signals.SinceLastOrcaPoll = w.now - r.polledAt
 			}
 			signals.StopReason = cmp.Or(r.row.stopReason, signals.StopReason)
-			if signals.StopReason == "" && w.frozenSince != 0 && a.State.CountMembers(Pending, Applying) > 0 {
+			if signals.StopReason == "" && w.frozenSince != 0 && a.State.CountMembers(Pending, Applying, Soaking) > 0 {
 				signals.StopReason = freezeReason
 			}
 			return true

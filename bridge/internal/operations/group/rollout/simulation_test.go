@@ -49,6 +49,12 @@ const (
 	appliedByReplacedOwner
 	fencedOwner
 	ambiguousCommit
+	soakCompleted
+	soakFailed
+	soakPaused
+	soakResumed
+	waitedForSlot
+	replannedBatch
 	situationCount
 )
 
@@ -78,6 +84,12 @@ var situationNames = [situationCount]string{
 	appliedByReplacedOwner: "a replaced owner started an apply",
 	fencedOwner:            "the journal rejected a replaced owner",
 	ambiguousCommit:        "a write was committed but its reply was lost",
+	soakCompleted:          "a member was changed after a soak",
+	soakFailed:             "a member became unhealthy during a soak",
+	soakPaused:             "a member's health was unknown during a soak",
+	soakResumed:            "a new owner continued a soak",
+	waitedForSlot:          "a member was changed after it had waited for the concurrency limit",
+	replannedBatch:         "a later batch of a wave got new plans",
 }
 
 func TestSimulation_KeepsInvariants(t *testing.T) {

@@ -29,8 +29,10 @@ type world struct {
 	// scheduled counts the events, to order those that have the same time.
 	scheduled int
 
-	cfg        Config
-	skipAbsent bool
+	cfg Config
+	// waveSettings has the settings of the first waves. Later waves have none.
+	waveSettings []WaveSettings
+	skipAbsent   bool
 	// idempotent reports that a change can be repeated if the live object shows that it did not happen.
 	idempotent bool
 	// benign reports that the episode has only faults that a rollout must survive.
@@ -117,6 +119,12 @@ type target struct {
 	// applied reports that an Apply succeeded, and healthyAt is when a Check last did.
 	applied            bool
 	readyAt, healthyAt time.Duration
+	// started reports that an owner has sent an Apply, and failed that an owner has received a failure.
+	started, failed bool
+	// replanned reports that a Replan has named the member.
+	replanned bool
+	// soaked is how long a SoakCheck has seen the member healthy.
+	soaked time.Duration
 }
 
 func newWorld(seed uint64) *world {
@@ -127,7 +135,6 @@ func newWorld(seed uint64) *world {
 	w.maxStartupDelay = oneOf(w, time.Millisecond, 2*time.Second, 20*time.Second)
 	waveSize := 1 + w.rng.IntN(4)
 	w.cfg = Config{
-		SplitWaves:  func(members []string) [][]string { return canaryThen(waveSize, members) },
 		MaxFailures: oneOf(w, 0, 0, 1, 2), MaxConcurrent: oneOf(w, 1, 2, 64), ReplanEachWave: w.chance(30),
 		HealthTimeout: oneOf(w, 0, time.Minute, time.Minute, time.Minute),
 	}
@@ -135,17 +142,30 @@ func newWorld(seed uint64) *world {
 	for i := range 2 + w.rng.IntN(5) {
 		w.clusters = append(w.clusters, &cluster{name: fmt.Sprint("c", i+1), process: 1})
 	}
+	w.chooseWaveSettings()
+	w.cfg.PlanWaves = canaryThen(waveSize, w.waveSettings...)
 	w.chooseFaults()
 	return w
 }
 
-// canaryThen returns a wave of one member, followed by waves of size members.
-func canaryThen(size int, members []string) (waves [][]string) {
-	for n := 1; len(members) > 0; n = size {
-		n = min(n, len(members))
-		waves, members = append(waves, members[:n]), members[n:]
+// canaryThen plans a wave of one member, followed by waves of size members. The first waves get the settings.
+func canaryThen(size int, settings ...WaveSettings) func([]Member) (WavePlan, error) {
+	return func(members []Member) (plan WavePlan, _ error) {
+		for _, m := range members {
+			if m.Phase != Pending {
+				continue
+			}
+			if n := len(plan.Waves); n <= 1 || len(plan.Waves[n-1].Members) == size {
+				plan.Waves = append(plan.Waves, PlannedWave{})
+			}
+			last := &plan.Waves[len(plan.Waves)-1]
+			last.Members = append(last.Members, m.Name)
+		}
+		for i := range min(len(settings), len(plan.Waves)) {
+			plan.Waves[i].WaveSettings = settings[i]
+		}
+		return plan, nil
 	}
-	return waves
 }
 
 // run simulates the episode until nothing is left to happen or an invariant is violated.

@@ -10,7 +10,9 @@ const (
 	Pending     Phase = "pending"
 	Applying    Phase = "applying"
 	Progressing Phase = "progressing"
-	Healthy     Phase = "healthy"
+	// Soaking means that the member has become healthy and must stay healthy. Only a running rollout has this phase.
+	Soaking Phase = "soaking"
+	Healthy Phase = "healthy"
 	// Applied means that the member has the change and that the rollout does not check its health.
 	Applied Phase = "applied"
 	Failed  Phase = "failed"
@@ -46,6 +48,16 @@ type Problem struct {
 	Detail string `json:"-"`
 }
 
+// WithPrefix returns the problem with a prefix for each text that is not empty.
+func (p Problem) WithPrefix(prefix string) Problem {
+	for _, text := range []*string{&p.Reason, &p.Summary, &p.Detail} {
+		if *text != "" {
+			*text = prefix + *text
+		}
+	}
+	return p
+}
+
 // Member is one account in a rollout.
 type Member struct {
 	Problem
@@ -61,6 +73,10 @@ type Member struct {
 // State is everything that a machine needs to resume.
 type State struct {
 	Members []Member `json:"members"`
+	// Waves, WaveWarnings and Policy are set when the dry run has passed. An older bridge does not store them.
+	Waves        []Wave   `json:"waves,omitempty"`
+	WaveWarnings []string `json:"waveWarnings,omitempty"`
+	Policy       *Policy  `json:"policy,omitempty"`
 	// StartedWaveCount is the number of waves that have started.
 	StartedWaveCount int     `json:"started"`
 	Outcome          Outcome `json:"outcome"`
@@ -71,9 +87,9 @@ type State struct {
 	Stopping bool `json:"stopping,omitempty"`
 }
 
-// Clone returns a deep copy.
+// Clone returns a copy that shares only the fields that never change.
 func (s State) Clone() State {
-	s.Members = slices.Clone(s.Members)
+	s.Members, s.Waves = slices.Clone(s.Members), slices.Clone(s.Waves)
 	return s
 }
 
@@ -87,8 +103,8 @@ func (s State) WaveCount() (n int) {
 
 // CountMembers returns the number of members that are in any of the phases.
 func (s State) CountMembers(phases ...Phase) (n int) {
-	for _, m := range s.Members {
-		if slices.Contains(phases, m.Phase) {
+	for i := range s.Members {
+		if slices.Contains(phases, s.Members[i].Phase) {
 			n++
 		}
 	}

@@ -7297,7 +7297,7 @@ func (x *ListGroupValuesResponse) GetWarnings() []string {
 type SetGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A JSON object in the format of accounts.groups: name, accounts, except, zones, labels, waves, maximumFailures,
-	// skipAbsent, awaitAbsent and settle.
+	// skipAbsent, awaitAbsent, settle, maxConcurrent, autoRollback, substitute, values and overrides.
 	Definition    string `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7341,7 +7341,9 @@ func (x *SetGroupRequest) GetDefinition() string {
 }
 
 type SetGroupResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group was saved, but its waves do not fit its current members. See Group.wave_problem.
+	WaveProblem   string `protobuf:"bytes,1,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7374,6 +7376,13 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *SetGroupResponse) GetWaveProblem() string {
+	if x != nil {
+		return x.WaveProblem
+	}
+	return ""
 }
 
 type DeleteGroupRequest struct {
@@ -7730,7 +7739,9 @@ type Rollout struct {
 	// ConfigMap data and environment variables. Unset if no dry run was started.
 	Diff *Diff `protobuf:"bytes,13,opt,name=diff,proto3" json:"diff,omitempty"`
 	// The latest rollback of this rollout, if any. A rollback does not change state.
-	Rollback      *Rollback `protobuf:"bytes,14,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	Rollback *Rollback `protobuf:"bytes,14,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// One message for each wave with a selector that the rollout left out, such as in a sync of one account.
+	WaveWarnings  []string `protobuf:"bytes,17,rep,name=wave_warnings,json=waveWarnings,proto3" json:"wave_warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7859,6 +7870,13 @@ func (x *Rollout) GetDiff() *Diff {
 func (x *Rollout) GetRollback() *Rollback {
 	if x != nil {
 		return x.Rollback
+	}
+	return nil
+}
+
+func (x *Rollout) GetWaveWarnings() []string {
+	if x != nil {
+		return x.WaveWarnings
 	}
 	return nil
 }
@@ -8552,7 +8570,10 @@ type Group struct {
 	Actor      string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Since      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The newest rollout of the last seven days, if any. ListRollouts has the details.
-	Last          *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	Last *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	// Why every rollout is rejected: the selector of a wave matches no member, or two selectors match the same member.
+	// Empty if the waves are valid.
+	WaveProblem   string `protobuf:"bytes,8,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8634,6 +8655,13 @@ func (x *Group) GetLast() *Group_Last {
 		return x.Last
 	}
 	return nil
+}
+
+func (x *Group) GetWaveProblem() string {
+	if x != nil {
+		return x.WaveProblem
+	}
+	return ""
 }
 
 // Client is an agent, or a plugin that connects over the network.
@@ -8903,8 +8931,14 @@ func (x *SyncGroupResponse_Lacking) GetProblem() string {
 }
 
 type Rollout_Wave struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Members       []*Rollout_Member      `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Members []*Rollout_Member      `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// How long the members must stay healthy after the wave, and how much of that time is left. The time left is
+	// updated every few seconds, and is 0 once the soak is complete.
+	SoakMs     uint32 `protobuf:"varint,2,opt,name=soak_ms,json=soakMs,proto3" json:"soak_ms,omitempty"`
+	SoakLeftMs uint32 `protobuf:"varint,3,opt,name=soak_left_ms,json=soakLeftMs,proto3" json:"soak_left_ms,omitempty"`
+	// The maximum number of members that are applying or progressing. 0 means no limit.
+	MaxConcurrent uint32 `protobuf:"varint,4,opt,name=max_concurrent,json=maxConcurrent,proto3" json:"max_concurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8946,10 +8980,31 @@ func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
 	return nil
 }
 
+func (x *Rollout_Wave) GetSoakMs() uint32 {
+	if x != nil {
+		return x.SoakMs
+	}
+	return 0
+}
+
+func (x *Rollout_Wave) GetSoakLeftMs() uint32 {
+	if x != nil {
+		return x.SoakLeftMs
+	}
+	return 0
+}
+
+func (x *Rollout_Wave) GetMaxConcurrent() uint32 {
+	if x != nil {
+		return x.MaxConcurrent
+	}
+	return 0
+}
+
 type Rollout_Member struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// One of pending, applying, progressing, healthy, applied (changed, health not checked), failed, skipped.
+	// One of pending, applying, progressing, soaking, healthy, applied (changed, health not checked), failed, skipped.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the member failed, was skipped, or is not healthy yet.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -9537,8 +9592,12 @@ func (x *Group_Last) GetRollback() string {
 }
 
 type Group_Wave struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Accounts []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// How long the members must stay healthy after the wave.
+	SoakMs uint32 `protobuf:"varint,2,opt,name=soak_ms,json=soakMs,proto3" json:"soak_ms,omitempty"`
+	// The maximum number of members that are changed but not yet healthy. 0 means no limit.
+	MaxConcurrent uint32 `protobuf:"varint,3,opt,name=max_concurrent,json=maxConcurrent,proto3" json:"max_concurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9578,6 +9637,20 @@ func (x *Group_Wave) GetAccounts() []string {
 		return x.Accounts
 	}
 	return nil
+}
+
+func (x *Group_Wave) GetSoakMs() uint32 {
+	if x != nil {
+		return x.SoakMs
+	}
+	return 0
+}
+
+func (x *Group_Wave) GetMaxConcurrent() uint32 {
+	if x != nil {
+		return x.MaxConcurrent
+	}
+	return 0
 }
 
 var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
@@ -10153,8 +10226,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fSetGroupRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
-	"definition\"\x12\n" +
-	"\x10SetGroupResponse\"(\n" +
+	"definition\"5\n" +
+	"\x10SetGroupResponse\x12!\n" +
+	"\fwave_problem\x18\x01 \x01(\tR\vwaveProblem\"(\n" +
 	"\x12DeleteGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x15\n" +
 	"\x13DeleteGroupResponse\"]\n" +
@@ -10179,7 +10253,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"N\n" +
 	"\x14ListRolloutsResponse\x126\n" +
-	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\xbb\x05\n" +
+	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\xc3\x06\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -10195,9 +10269,14 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05waves\x18\v \x03(\v2\x1f.fairlead.admin.v1.Rollout.WaveR\x05waves\x12D\n" +
 	"\fwithout_wave\x18\f \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\vwithoutWave\x12+\n" +
 	"\x04diff\x18\r \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\x127\n" +
-	"\brollback\x18\x0e \x01(\v2\x1b.fairlead.admin.v1.RollbackR\brollback\x1aC\n" +
+	"\brollback\x18\x0e \x01(\v2\x1b.fairlead.admin.v1.RollbackR\brollback\x12#\n" +
+	"\rwave_warnings\x18\x11 \x03(\tR\fwaveWarnings\x1a\xa5\x01\n" +
 	"\x04Wave\x12;\n" +
-	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x1aj\n" +
+	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x12\x17\n" +
+	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12 \n" +
+	"\fsoak_left_ms\x18\x03 \x01(\rR\n" +
+	"soakLeftMs\x12%\n" +
+	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1aj\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -10277,7 +10356,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x16\n" +
 	"\x14ReleaseGroupsRequest\"\x17\n" +
-	"\x15ReleaseGroupsResponse\"\xdc\x04\n" +
+	"\x15ReleaseGroupsResponse\"\xbf\x05\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x05waves\x18\x02 \x03(\v2\x1d.fairlead.admin.v1.Group.WaveR\x05waves\x12\x18\n" +
@@ -10287,7 +10366,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"definition\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x120\n" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x121\n" +
-	"\x04last\x18\a \x01(\v2\x1d.fairlead.admin.v1.Group.LastR\x04last\x1a\xb0\x02\n" +
+	"\x04last\x18\a \x01(\v2\x1d.fairlead.admin.v1.Group.LastR\x04last\x12!\n" +
+	"\fwave_problem\x18\b \x01(\tR\vwaveProblem\x1a\xb0\x02\n" +
 	"\x04Last\x12\x12\n" +
 	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -10298,9 +10378,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\brollback\x18\a \x01(\tR\brollback\x1a;\n" +
 	"\rAccountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\"\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +
 	"\x04Wave\x12\x1a\n" +
-	"\baccounts\x18\x01 \x03(\tR\baccounts2\x89'\n" +
+	"\baccounts\x18\x01 \x03(\tR\baccounts\x12\x17\n" +
+	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12%\n" +
+	"\x0emax_concurrent\x18\x03 \x01(\rR\rmaxConcurrent2\x89'\n" +
 	"\fAdminService\x12V\n" +
 	"\tGetStatus\x12#.fairlead.admin.v1.GetStatusRequest\x1a$.fairlead.admin.v1.GetStatusResponse\x12_\n" +
 	"\fListAccounts\x12&.fairlead.admin.v1.ListAccountsRequest\x1a'.fairlead.admin.v1.ListAccountsResponse\x12Y\n" +
