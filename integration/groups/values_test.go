@@ -47,6 +47,7 @@ func (s *fixture) testValues(t *testing.T) {
 		return err
 	}))
 	t.Run("versions follow the values", v.testVersions)
+	t.Run("ReplicaSets are versioned as without values", v.testReplicaSetVersions)
 	t.Run("source capacity", v.testSourceCapacity)
 	t.Run("an autoscaler and a patch", v.testAutoscalerAndPatch)
 	t.Run("traffic management", v.testTraffic)
@@ -113,7 +114,7 @@ func (v *valuesFixture) testVersions(t *testing.T) {
 	ctx, namespace := t.Context(), v.app.Namespace
 	manifests := v.app.Manifests(1, "((fairlead.values.color)) in ((fairlead.account))")
 	manifests[2]["spec"].(map[string]any)["replicas"] = replicasPlaceholder
-	manifests = append(manifests, v.workload("ReplicaSet", "workers"), v.manifest("v1", "Secret", "login",
+	manifests = append(manifests, v.manifest("v1", "Secret", "login",
 		"stringData", map[string]any{"user": "((fairlead.values.color))"}))
 	versions := func(kube kubernetes.Interface) string {
 		d, err := kube.AppsV1().Deployments(namespace).Get(ctx, "values-web", metav1.GetOptions{})
@@ -125,30 +126,47 @@ func (v *valuesFixture) testVersions(t *testing.T) {
 		secrets, err := kube.CoreV1().Secrets(namespace).List(ctx, metav1.ListOptions{})
 		must.NoError(t, err)
 		for _, secret := range secrets.Items {
-			text += fmt.Sprintf(" %s=%s", secret.Name, secret.Data["user"])
-		}
-		workers, err := kube.AppsV1().ReplicaSets(namespace).List(ctx, metav1.ListOptions{})
-		must.NoError(t, err)
-		for _, set := range workers.Items {
-			if len(set.OwnerReferences) == 0 {
-				text += fmt.Sprintf(" %s=%d", set.Name, *set.Spec.Replicas)
-			}
+			// An embedded cluster does not move stringData to data.
+			text += fmt.Sprintf(" %s=%s%s", secret.Name, secret.Data["user"], secret.StringData["user"])
 		}
 		return text
 	}
 	for range 2 {
 		v.deploy(t, manifests...)
-		const standard = "values-settings-v000=red login-v000=red workers-v000=1"
-		v.expect(t, versions, standard, standard, "values-settings-v000=blue login-v000=blue workers-v000=2")
+		const standard = "values-settings-v000=red login-v000=red"
+		v.expect(t, versions, standard, standard, "values-settings-v000=blue login-v000=blue")
 	}
 	v.expect(t, v.replicasOf(t, "values-web"), "1", "1", "2")
 	v.setGroup(t, "green")
 	for range 2 {
 		v.deploy(t, manifests...)
-		const standard = "values-settings-v001=red login-v000=red login-v001=red workers-v000=1"
+		const standard = "values-settings-v001=red login-v000=red login-v001=red"
 		v.expect(t, versions, standard, standard,
-			"values-settings-v001=green login-v000=blue login-v001=green workers-v000=2")
+			"values-settings-v001=green login-v000=blue login-v001=green")
 	}
+}
+
+// testReplicaSetVersions compares a ReplicaSet with placeholders to one without. Clouddriver never reuses a version of
+// either, because it annotates the pod template after it has compared the manifests.
+func (v *valuesFixture) testReplicaSetVersions(t *testing.T) {
+	literal := v.workload("ReplicaSet", "literal")
+	literal["spec"].(map[string]any)["replicas"] = 1
+	for range 2 {
+		v.deploy(t, literal, v.workload("ReplicaSet", "workers"))
+	}
+	const standard = "literal-v000=1 literal-v001=1 workers-v000=1 workers-v001=1"
+	v.expect(t, func(kube kubernetes.Interface) string {
+		list, err := kube.AppsV1().ReplicaSets(v.app.Namespace).List(t.Context(), metav1.ListOptions{})
+		must.NoError(t, err)
+		var sets []string
+		for _, set := range list.Items {
+			if len(set.OwnerReferences) == 0 {
+				sets = append(sets, fmt.Sprintf("%s=%d", set.Name, *set.Spec.Replicas))
+			}
+		}
+		slices.Sort(sets)
+		return strings.Join(sets, " ")
+	}, standard, standard, "literal-v000=1 literal-v001=1 workers-v000=2 workers-v001=2")
 }
 
 func (v *valuesFixture) testSourceCapacity(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -69,6 +70,30 @@ func TestValues_MissingValueFailsPreflight(t *testing.T) {
 			"2 of 3 clusters rejected the change; nothing was changed:\n  deployment web: spec.template.image: "+
 				tagPlaceholder+" has no default and no matching override in shop-00 and shop-02")
 		w.expectWrites(t)
+	})
+}
+
+func TestValues_LimitsSizeOfSubstitutedManifests(t *testing.T) {
+	const members, placeholders, valueBytes = 17, 1000, 4096
+	w := newFixture(members)
+	w.setValues(strings.Repeat("s", valueBytes), strings.Repeat("l", valueBytes))
+	text := "((fairlead.account))" + strings.Repeat(tagPlaceholder, placeholders-1)
+	expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", text)))), "exceed 64 MiB", "nothing was changed")
+	w.expectWrites(t)
+}
+
+func TestValues_OldPluginCannotCopySourceCapacity(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.setValues("s", "l")
+		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
+		manifest := strings.Replace(workload("Deployment", "web", tagPlaceholder), `"metadata":{`,
+			`"metadata":{"annotations":{"strategy.spinnaker.io/use-source-capacity":"true"},`, 1)
+		_, problem := runOn(ctx, w.groups(), applyCommand(manifest).op(), true)
+		expectText(t, problem, "upgrade the plugin; nothing was changed")
+		w.expectWrites(t)
+		_, problem = runOn(ctx, w.groups(), applyWeb(tagPlaceholder).op(), true)
+		expectText(t, problem, "")
+		w.expect(t, webKey, "s l s", imageField)
 	})
 }
 

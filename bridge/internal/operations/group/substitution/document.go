@@ -26,6 +26,8 @@ type document struct {
 	root any
 	// isJSONPatch is true if root is a list of JSON patch operations.
 	isJSONPatch bool
+	// isSecret is true for a patch of a Secret. A manifest is recognized by its kind.
+	isSecret bool
 	// mayQuote is false if errors must not quote the document, because it may contain a Secret.
 	mayQuote         bool
 	sites            []site
@@ -43,7 +45,7 @@ type site struct {
 }
 
 // parse finds and validates the document's placeholders.
-func (d *document) parse() error { return d.visit(d.root, nil, d.ref.HasKind("secret")) }
+func (d *document) parse() error { return d.visit(d.root, nil, d.isSecret) }
 
 func (d *document) visit(node any, location path, inSecret bool) error {
 	switch node := node.(type) {

@@ -71,6 +71,7 @@ func parseStep(step plan.Step) (*document, error) {
 	}
 	d := &document{ref: step.Ref, root: map[string]any(step.Manifest), mayQuote: !step.MayTouchSecret}
 	if patch := step.Op.GetPatch(); patch != nil {
+		d.isSecret = step.MayTouchSecret // A patch has no manifest that states its kind.
 		content, err := yaml.YAMLToJSON(patch.GetPatch())
 		decoder := json.NewDecoder(bytes.NewReader(content))
 		decoder.UseNumber()

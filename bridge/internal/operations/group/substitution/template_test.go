@@ -152,7 +152,7 @@ func TestTemplate_RejectsInvalidInput(t *testing.T) {
 		{secret("stringData: {a: ((fairlead.hunter2))}"), "stringData.a: invalid placeholder; use"},
 		{secret("stringData: {a: ((fairlead.values.size))}"), "selects only by labels"},
 		{widget("a: {kind: Secret, b: ((fairlead.values.size))}"), "selects only by labels"},
-		{patch("secrets", "merge", "stringData: {a: ((fairlead.values.size))}"), "selects only by labels"},
+		{patch("secrets.v1.", "merge", "stringData: {a: ((fairlead.values.size))}"), "selects only by labels"},
 		{patch("pod", "json", `[{"op":"remove","path":"/`+account+`"}]`), `only in "value"`},
 		{patch("pod", "json", `[{"op":"add","path":"/metadata/name","value":"`+account+`"}]`), "same identity"},
 		{patch("pod", "merge", "{"+account), "not valid JSON or YAML"},
