@@ -15,10 +15,17 @@ func VerbAndTarget(ctx context.Context, op *linkv1.Operation) (describedCtx cont
 	if d, ok := ctx.Value(descriptionKey{}).(*operationDescription); ok && d.op == op {
 		return ctx, d.verb, d.target
 	}
-	d := &operationDescription{op: op, verb: Verb(op), target: targetOf(op)}
-	d.digest = sync.OnceValue(func() []byte { return mutationDigest(op) })
-	d.mayTouchSecret = sync.OnceValue(func() bool { return redact.MayTouchSecret(op) })
+	cache, _ := ctx.Value(descriptionCacheKey{}).(*descriptionCache)
+	d := cache.describe(op)
 	return context.WithValue(ctx, descriptionKey{}, d), d.verb, d.target
+}
+
+func newDescription(op *linkv1.Operation) *operationDescription {
+	return &operationDescription{
+		op: op, verb: Verb(op), target: targetOf(op),
+		digest:         sync.OnceValue(func() []byte { return mutationDigest(op) }),
+		mayTouchSecret: sync.OnceValue(func() bool { return redact.MayTouchSecret(op) }),
+	}
 }
 
 // operationDescription is the cached result of VerbAndTarget.

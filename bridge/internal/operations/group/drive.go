@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
@@ -47,6 +48,7 @@ type actionDriver struct {
 // runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
 // can be resumed.
 func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	ctx = operations.WithDescriptionCache(ctx)
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	d := &actionDriver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
 	var done func()

@@ -33,12 +33,23 @@ func (o Object) Fingerprint() Fingerprint {
 	if o == nil {
 		return Fingerprint{}
 	}
-	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"), FullHash: o.fullHash()}
+	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid")}
+	content := o.comparableContent()
 	switch ref, spec := o.Ref(), o.NestedObject("spec"); {
 	case ref.IsController():
 		replicas, _ := spec["replicas"].(json.Number)
 		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
-		f.ContentHash, f.PodTemplateHash = hashJSON(withoutReplicas(spec)), hashJSON(spec["template"])
+		// Encode the template and the spec only once. They are most of the object, and several hashes cover them.
+		spec = withoutReplicas(spec)
+		template := encodeOnce(spec["template"])
+		if spec["template"] != nil {
+			spec["template"] = template
+		}
+		encodedSpec := encodeOnce(spec)
+		if spec != nil {
+			content["spec"] = encodedSpec
+		}
+		f.ContentHash, f.PodTemplateHash = hashJSON(encodedSpec), hashJSON(template)
 	case ref.HasKind("configMap", "secret"):
 		// Leave ContentHash empty for a ConfigMap or Secret without data, because a controller may add the data later,
 		// such as a CA bundle or a service account token.
@@ -48,17 +59,19 @@ func (o Object) Fingerprint() Fingerprint {
 	case o.LastApplied() != nil:
 		f.ContentHash = hashJSON(o.LastApplied().Content())
 	}
+	f.FullHash = o.fullHash(content)
 	return f
 }
 
-func (o Object) fullHash() string {
+// fullHash returns Fingerprint.FullHash. content must encode to the same JSON as o.comparableContent().
+func (o Object) fullHash(content map[string]any) string {
 	annotations := map[string]any{}
 	for name, value := range o.NestedObject("metadata", "annotations") {
 		if !strings.HasPrefix(name, "deployment.kubernetes.io/") { // The controller updates these after a change.
 			annotations[name] = value
 		}
 	}
-	return hashJSON([]any{o.comparableContent(), o.Labels(), annotations, o.NestedObject("metadata")["finalizers"]})
+	return hashJSON([]any{content, o.Labels(), annotations, o.NestedObject("metadata")["finalizers"]})
 }
 
 // comparableContent returns the content without the number of replicas, which an autoscaler may own.
@@ -82,8 +95,7 @@ func withoutReplicas(spec Object) Object {
 }
 
 func hashJSON(value any) string {
-	const typicalBytes = 4096
-	sum := sha256.Sum256(appendJSON(make([]byte, 0, typicalBytes), value))
+	sum := sha256.Sum256(encodeOnce(value))
 	return hex.EncodeToString(sum[:12])
 }
 

@@ -61,7 +61,7 @@ func (d *fastDecoder) value(depth int) any {
 			if len(object) > 0 {
 				d.require(',')
 			}
-			key := d.string()
+			key := d.string(false)
 			d.require(':')
 			object[key] = d.value(depth + 1)
 		}
@@ -77,7 +77,7 @@ func (d *fastDecoder) value(depth int) any {
 		return list
 	case d.peek() == '"':
 		// Copy the value, so that a caller who keeps a name or a UID does not keep the whole input in memory.
-		return strings.Clone(d.string())
+		return d.string(true)
 	}
 	return d.literal()
 }
@@ -102,31 +102,51 @@ func isNumber(text string) bool {
 	return text != "" && (text[0] == '-' || isDigit(text[0])) && isDigit(text[len(text)-1]) && json.Valid([]byte(text))
 }
 
-// string decodes a string. It leaves strings with non-ASCII characters or rare escapes to encoding/json.
-func (d *fastDecoder) string() string {
-	d.require('"')
+// string decodes a string. If clone is false, the result may share its memory with the input. It leaves strings with
+// non-ASCII characters or rare escapes to encoding/json.
+func (d *fastDecoder) string(clone bool) string {
+	if d.require('"'); d.failed {
+		return ""
+	}
 	var hasEscapes, isUnusual bool
-	for i := 0; i < len(d.text) && !d.failed; i++ {
-		switch c := d.text[i]; {
-		case c == '\\' && i+1 < len(d.text):
+	for i, text := 0, d.text; i < len(text); i++ {
+		switch c := text[i]; {
+		case c > '"' && c <= '~' && c != '\\': // Check for ordinary characters first, because they are the most common.
+		case c == '\\' && i+1 < len(text):
 			i++
-			hasEscapes, isUnusual = true, isUnusual || d.text[i] != '"' && d.text[i] != 'n'
+			hasEscapes, isUnusual = true, isUnusual || text[i] != '"' && text[i] != 'n'
 		case c < ' ' || c > '~':
 			isUnusual = true
 		case c == '"':
-			raw := d.text[:i]
-			d.text = d.text[i+1:]
-			switch {
+			switch d.text = text[i+1:]; {
 			case isUnusual:
-				return d.unquote(raw)
+				return d.unquote(text[:i])
 			case hasEscapes:
-				return strings.ReplaceAll(strings.ReplaceAll(raw, `\"`, `"`), `\n`, "\n")
+				return unescape(text[:i])
+			case clone:
+				return strings.Clone(text[:i])
 			}
-			return raw
+			return text[:i]
 		}
 	}
 	d.failed = true
 	return ""
+}
+
+// unescape decodes a string that escapes only quotes and line breaks, as the last-applied annotation usually does.
+func unescape(raw string) string {
+	decoded := make([]byte, 0, len(raw))
+	for i := 0; i < len(raw); i++ {
+		c := raw[i]
+		if c == '\\' {
+			i++
+			if c = raw[i]; c == 'n' {
+				c = '\n'
+			}
+		}
+		decoded = append(decoded, c)
+	}
+	return string(decoded)
 }
 
 func (d *fastDecoder) unquote(raw string) (decoded string) {

@@ -5,6 +5,18 @@ import (
 	"slices"
 )
 
+// encodedJSON is a value that is already encoded.
+type encodedJSON []byte
+
+// encodeOnce returns the JSON of a value, unless the value is already encoded.
+func encodeOnce(value any) encodedJSON {
+	if encoded, ok := value.(encodedJSON); ok {
+		return encoded
+	}
+	const typicalBytes = 2048
+	return appendJSON(make([]byte, 0, typicalBytes), value)
+}
+
 // appendJSON appends exactly the bytes that json.Marshal returns for a decoded value, but avoids reflection for the
 // common types. The bytes must not change, because stored fingerprints are their hashes.
 func appendJSON(out []byte, value any) []byte {
@@ -20,6 +32,12 @@ func appendJSON(out []byte, value any) []byte {
 				out, separator = appendJSON(append(out, separator), item), ','
 			}
 			return append(out, ']')
+		}
+	case encodedJSON:
+		return append(out, v...)
+	case json.Number:
+		if isNumber(string(v)) {
+			return append(out, v...)
 		}
 	case string:
 		return appendString(out, v)
@@ -44,13 +62,21 @@ func appendObject(out []byte, object map[string]any) []byte {
 	return append(out, '}')
 }
 
+// appendString leaves strings with non-ASCII characters or rare escapes to encoding/json.
 func appendString(out []byte, text string) []byte {
+	quoted, copied := append(out, '"'), 0
 	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		switch c := text[i]; {
+		case c > '>' && c <= '~' && c != '\\': // Check for letters first, because they are the most common.
+		case c == '"':
+			quoted, copied = append(append(quoted, text[copied:i]...), '\\', '"'), i+1
+		case c == '\n':
+			quoted, copied = append(append(quoted, text[copied:i]...), '\\', 'n'), i+1
+		case c < ' ' || c >= '>' || c == '<' || c == '&':
 			return appendMarshaled(out, text)
 		}
 	}
-	return append(append(append(out, '"'), text...), '"')
+	return append(append(quoted, text[copied:]...), '"')
 }
 
 func appendMarshaled(out []byte, value any) []byte {

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -49,5 +51,28 @@ func TestDecode_AcceptsDeepObject(t *testing.T) {
 	const depth = 2 * maxFastDepth
 	if _, err := Decode([]byte(strings.Repeat(`{"a":`, depth) + "1" + strings.Repeat("}", depth))); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestFingerprint_HashesWhatStandardLibraryEncodes(t *testing.T) {
+	hash := func(value any) string {
+		content, err := json.Marshal(value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum := sha256.Sum256(content)
+		return hex.EncodeToString(sum[:12])
+	}
+	for _, spec := range []string{`null`, `1`, `{}`, `{"template":null}`, `{"replicas":2,"template":` + jsonSample + `}`} {
+		o, err := Decode([]byte(`{"apiVersion":"apps/v1","kind":"Deployment","spec":` + spec + `}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := o.Fingerprint()
+		if got.ContentHash != hash(withoutReplicas(o.NestedObject("spec"))) ||
+			got.PodTemplateHash != hash(o.NestedObject("spec")["template"]) ||
+			got.FullHash != hash([]any{o.comparableContent(), Object{}, Object{}, nil}) {
+			t.Errorf("spec %s: the hashes of %+v differ from those of stored fingerprints", spec, got)
+		}
 	}
 }
