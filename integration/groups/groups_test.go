@@ -278,7 +278,7 @@ func (s *fixture) testSync(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	// Simulate a new cluster that lacks the Deployment, and a cluster whose Deployment has drifted.
+	// Simulate a new cluster that lacks the Deployment, and a cluster whose Deployment has another version.
 	must.NoError(t, s.clusters[2].AppsV1().Deployments(s.Namespace).Delete(ctx, "steady-web", metav1.DeleteOptions{}))
 	last := *s.Application
 	last.App, last.Account = "steady", s.accounts[1]
@@ -288,15 +288,15 @@ func (s *fixture) testSync(t *testing.T) {
 		response, err := admin.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: groupName,
 			DryRun: dryRun}))
 		must.NoError(t, err)
-		drift := map[string]string{}
+		outOfSync := map[string]string{}
 		for _, a := range response.Msg.GetAccounts() {
 			for _, l := range a.GetLacked() {
-				drift[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(), l.GetProblem())
+				outOfSync[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(), l.GetProblem())
 			}
 		}
 		want := map[string]string{s.accounts[1]: "deployment/shop/steady-web missing=false ",
 			s.accounts[2]: "deployment/shop/steady-web missing=true "}
-		if !maps.Equal(drift, want) {
+		if !maps.Equal(outOfSync, want) {
 			t.Errorf("dry run %t: %v", dryRun, response.Msg)
 		}
 		got := s.generations(ctx, t, "steady")

@@ -128,7 +128,7 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"GET applications/{name}":       c.handleApplication,
 		"GET groups":                    c.handleGroups,
 		"GET groups/{name}":             c.handleGroup,
-		"POST groups/{name}/lacking":    c.handleCheckDrift,
+		"POST groups/{name}/lacking":    c.handlePreviewSync,
 		"POST groups/{name}/sync":       c.handleSync,
 		"POST groups/{name}/delete":     c.handleDeleteGroup,
 		"GET set-group":                 c.handleGroupForm,

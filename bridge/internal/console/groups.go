@@ -29,17 +29,17 @@ func (c *Console) handleGroups(req *pageRequest) error {
 		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), canEditGroups(req)}})
 }
 
-// groupPage is the template data for a group, including the result of a drift check or sync.
+// groupPage is the template data for a group, including the result of a sync or its preview.
 type groupPage struct {
 	*adminv1.Group
 
 	Members []groupMember
-	// SyncResult is the result of the drift check or sync, or nil if neither ran. SyncApplied is true after a sync and
-	// false after a drift check.
+	// SyncResult is the result of the sync or its preview, or nil if neither ran. SyncApplied is true after a sync and
+	// false after a preview.
 	SyncResult  *adminv1.SyncGroupResponse
 	SyncApplied bool
-	// DriftedAccountCount is the number of accounts in SyncResult that had drift.
-	DriftedAccountCount int
+	// OutOfSyncAccountCount is the number of accounts in SyncResult that were out of sync.
+	OutOfSyncAccountCount int
 	// CanEdit is true if the user is allowed to sync and edit groups. Groups that are defined in the bridge
 	// configuration cannot be edited in any case.
 	CanEdit bool
@@ -55,9 +55,9 @@ type groupMember struct {
 
 func (c *Console) handleGroup(req *pageRequest) error { return c.renderGroup(req, nil, false) }
 
-// handleCheckDrift checks a group for drift, and handleSync corrects the drift.
-func (c *Console) handleCheckDrift(req *pageRequest) error { return c.syncGroup(req, true) }
-func (c *Console) handleSync(req *pageRequest) error       { return c.syncGroup(req, false) }
+// handlePreviewSync shows what a sync would change, and handleSync runs the sync.
+func (c *Console) handlePreviewSync(req *pageRequest) error { return c.syncGroup(req, true) }
+func (c *Console) handleSync(req *pageRequest) error        { return c.syncGroup(req, false) }
 
 func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
 	ctx := req.Context()
@@ -94,7 +94,7 @@ func (c *Console) renderGroup(req *pageRequest, sync *adminv1.SyncGroupResponse,
 		}
 		for _, a := range sync.GetAccounts() {
 			if len(a.GetLacked()) > 0 {
-				p.DriftedAccountCount++
+				p.OutOfSyncAccountCount++
 			}
 		}
 		return c.render(req, http.StatusOK, "group", page{Title: g.GetName(), ActiveTab: "groups", Body: p,

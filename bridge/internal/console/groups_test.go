@@ -21,7 +21,7 @@ func (f *fixture) addGroup() {
 	f.db.Exec(f.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, maliciousHTML)
 }
 
-func TestGroupPage_ShowsLastRolloutAndDrift(t *testing.T) {
+func TestGroupPage_ShowsLastRolloutAndSyncPreview(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "prod", "broken", "late")
 	f.WaitFor("the accounts are known", func() bool {
@@ -40,7 +40,7 @@ func TestGroupPage_ShowsLastRolloutAndDrift(t *testing.T) {
 			t.Errorf("%s is not in\n%s", want, text)
 		}
 	}
-	if strings.Contains(text, "Check for drift") || strings.Contains(text, "<script>document") {
+	if strings.Contains(text, "Preview sync") || strings.Contains(text, "<script>document") {
 		t.Errorf("a viewer sees\n%s", text)
 	}
 	for path, want := range map[string]string{"lacking": "All accounts are in sync",

@@ -21,15 +21,15 @@ func TestPrintGroups_ShowsWaves(t *testing.T) {
 	}
 }
 
-func TestPrintSync_ShowsDriftAndResults(t *testing.T) {
-	drift := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
+func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
+	outOfSync := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
 		return &adminv1.SyncGroupResponse_Lacking{Object: object, Missing: missing, Problem: problem}
 	}
 	response := &adminv1.SyncGroupResponse{Objects: 3, Outdated: []string{"deployment/n/old"},
 		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
-			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{drift("configmap/n/a", true, ""),
-				drift("deployment/n/b", false, "")}},
-			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{drift("configmap/n/a", false, "its agent is away")}}}}
+			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", true, ""),
+				outOfSync("deployment/n/b", false, "")}},
+			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", false, "its agent is away")}}}}
 	for _, c := range []struct {
 		dry  bool
 		want []string

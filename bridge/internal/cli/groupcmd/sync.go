@@ -84,22 +84,22 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 		}
 		for _, l := range a.GetLacked() {
 			if !hasRows {
-				output.PrintRow(w, "ACCOUNT", "RESOURCE", "DRIFT", "RESULT")
+				output.PrintRow(w, "ACCOUNT", "RESOURCE", "STATUS", "RESULT")
 				hasRows = true
 			}
-			drift, result := "different", "updated"
+			status, result := "different", "updated"
 			if l.GetMissing() {
-				drift, result = "missing", "created"
+				status, result = "missing", "created"
 			}
 			switch {
 			case l.GetProblem() != "":
 				if result = l.GetProblem(); !l.GetMissing() {
-					drift = "unknown"
+					status = "unknown"
 				}
 			case request.GetDryRun():
 				result = "would be " + result
 			}
-			output.PrintRow(w, a.GetName(), l.GetObject(), drift, result)
+			output.PrintRow(w, a.GetName(), l.GetObject(), status, result)
 		}
 	}
 	if hasRows {

@@ -98,7 +98,7 @@ func (g *Groups) desiredStepFor(ctx context.Context, spec *groupspec.Spec, o *de
 }
 
 // compareWithDesired records in state how a member's live object, which may be nil, relates to the desired object.
-func (s *driftDetector) compareWithDesired(ctx context.Context, o *desiredObject, member string, live plan.Object,
+func (s *syncPlanner) compareWithDesired(ctx context.Context, o *desiredObject, member string, live plan.Object,
 	state *memberObjectState) {
 	step, err := s.groups.desiredStepFor(ctx, s.spec, o, member)
 	if state.step, state.hasDesiredManifest = step, o.wasAppliedTo(live, step.Manifest); state.hasDesiredManifest {

@@ -81,7 +81,7 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 	var objects []deployedObject
 	seenVersions := map[string]bool{}
 	for _, row := range slices.Backward(rows) {
-		desired, err := (&driftDetector{groups: g, spec: spec}).decodeObject(ctx, row)
+		desired, err := (&syncPlanner{groups: g, spec: spec}).decodeObject(ctx, row)
 		if desired == nil {
 			return nil, fmt.Errorf("resource %s: %w", row.Object, err)
 		}

@@ -74,7 +74,7 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	req.members = slices.DeleteFunc(slices.Clone(members), func(member string) bool {
 		return len(accounts) > 0 && !slices.Contains(accounts, member)
 	})
-	s, err := g.checkDrift(ctx, name, members, req.members)
+	s, err := g.planSync(ctx, name, members, req.members)
 	if err != nil {
 		return SyncResult{}, err
 	}
@@ -138,7 +138,7 @@ func (e *execution) setObjectProblems(accounts []AccountSyncResult, state rollou
 }
 
 // planMember returns the objects that are out of sync in a member, and the plan that syncs them.
-func (s *driftDetector) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
+func (s *syncPlanner) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
 	synced := AccountSyncResult{Account: member}
 	var commands []*linkv1.Operation
 	var unavailable *memberPlan

@@ -16,12 +16,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// driftDetector compares a group's desired state with the objects in its members.
+// syncPlanner finds the objects that a sync must apply: those that are missing, or were last applied from another
+// manifest. It does not look for drift, which is the job of Groups.Drift.
 //
 // The desired state may be out of date: the database may have been restored, or an object may have been changed or
 // deleted through other accounts. A sync therefore applies a stored manifest only under two conditions. At least one
 // member must run that manifest now, and the members that run other versions must not outnumber those that run it.
-type driftDetector struct {
+type syncPlanner struct {
 	groups *Groups
 	spec   *groupspec.Spec
 	// objects lists the desired objects in the order in which they can be applied.
@@ -45,12 +46,12 @@ type desiredObject struct {
 
 // memberObjectState is the state of a desired object in one member.
 type memberObjectState struct {
-	// hasDesiredManifest is true if the desired manifest is the last one applied to the object. drifted is true if the
+	// hasDesiredManifest is true if the desired manifest is the last one applied to the object. modified is true if the
 	// object was modified after that apply.
-	hasDesiredManifest, drifted bool
-	missing                     bool
-	contentHash                 string
-	replicas                    int64
+	hasDesiredManifest, modified bool
+	missing                      bool
+	contentHash                  string
+	replicas                     int64
 	// step is the desired step with the member's values.
 	step plan.Step
 	// appliedOp is the operation that the object was applied from, if that was the desired manifest with the current
@@ -62,10 +63,10 @@ type memberObjectState struct {
 	skipped, disconnected bool
 }
 
-// checkDrift reads the desired objects in the selected members. An object that is out of sync in any selected member is
+// planSync reads the desired objects in the selected members. An object that is out of sync in any selected member is
 // then read in all members.
-func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftDetector, error) {
-	s := &driftDetector{groups: g, spec: g.findSpec(group)}
+func (g *Groups) planSync(ctx context.Context, group string, members, selected []string) (*syncPlanner, error) {
+	s := &syncPlanner{groups: g, spec: g.findSpec(group)}
 	if s.spec == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
@@ -82,10 +83,10 @@ func (g *Groups) checkDrift(ctx context.Context, group string, members, selected
 		if !slices.Contains(selected, member) {
 			s.readObjects(ctx, member, needed)
 		}
-		s.detectDrift(ctx, member, needed)
+		s.markModified(ctx, member, needed)
 	})
 	for _, o := range needed {
-		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.drifted }
+		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.modified }
 		running := o.countMembers(isRunning)
 		other := o.countMembers(func(state memberObjectState) bool {
 			return state.problem == "" && !state.missing && !isRunning(state)
@@ -98,7 +99,7 @@ func (g *Groups) checkDrift(ctx context.Context, group string, members, selected
 	return s, ctx.Err()
 }
 
-func (s *driftDetector) loadDesiredState(ctx context.Context, group string) error {
+func (s *syncPlanner) loadDesiredState(ctx context.Context, group string) error {
 	rows, err := s.groups.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
 	if err != nil {
 		return err
@@ -127,7 +128,7 @@ func (s *driftDetector) loadDesiredState(ctx context.Context, group string) erro
 	return nil
 }
 
-func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
+func (s *syncPlanner) decodeObject(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
 	content, err := s.groups.Encrypter.Decrypt(desiredStateEncryptionContext(row.Group, row.Object),
 		row.EncryptedManifest)
 	if err != nil {
@@ -157,7 +158,7 @@ func (s *driftDetector) decodeObject(ctx context.Context, row store.GroupObject)
 
 // readObjects reads the objects in one member and records their states. It stops early if the member's agent is
 // disconnected.
-func (s *driftDetector) readObjects(ctx context.Context, member string, objects []*desiredObject) {
+func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		var state memberObjectState
 		if err := s.groups.validateScope(ctx, member, o.plan); err != nil {
@@ -177,9 +178,10 @@ func (s *driftDetector) readObjects(ctx context.Context, member string, objects 
 	}
 }
 
-// detectDrift marks the objects that were modified without an apply, for example by a rollback. It dry-runs the desired
+// markModified marks the objects that were modified without an apply, for example by a rollback. It dry-runs the
+// desired
 // manifest and compares the result with the object in the cluster.
-func (s *driftDetector) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
+func (s *syncPlanner) markModified(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		s.mu.Lock()
 		state := o.stateByMember[member]
@@ -194,13 +196,13 @@ func (s *driftDetector) detectDrift(ctx context.Context, member string, objects 
 		// applied manifest alone then determines whether the object is in sync.
 		if expected, err := a.decodeObject(); a.ok() && err == nil &&
 			expected.Fingerprint().ContentHash != state.contentHash {
-			state.drifted = true
+			state.modified = true
 			s.recordState(o, member, state)
 		}
 	}
 }
 
-func (s *driftDetector) recordState(o *desiredObject, member string, state memberObjectState) {
+func (s *syncPlanner) recordState(o *desiredObject, member string, state memberObjectState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.stateByMember[member] = state
