@@ -14,6 +14,7 @@
 //  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
 //  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
 //  4. dryrun.go validates the change in every member, and waves.go then divides the members into waves.
+//     dryrun_diff.go reports what the change does in each member (package diff).
 //  5. save.go writes the journal, updates the desired state (desired.go) and orders overlapping rollouts (order.go).
 //  6. apply.go changes a member. After a takeover, apply_resume.go completes the steps that were in flight.
 //  7. check.go waits until the member is healthy. After the wave, soak.go and soak_pods.go check that it stays healthy.
@@ -23,7 +24,8 @@
 // Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
 // capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
 // read can skip.
-// Reads start in read.go, read_health.go and planning.go.
+// Reads start in read.go, read_health.go and planning.go. preview.go ("fairlead diff") and drift_check.go compare
+// manifests with live objects without starting a rollout.
 //
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
@@ -40,6 +42,7 @@
 //     the rollout has succeeded.
 //   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
+//   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
 //   - Each member is assessed with its own policy. A rollout never requests container log lines.
 //   - A read includes the responses of all members, or names the members that are missing. A status read skips a member
 //     only if the last rollout found it healthy and its cached copy confirms that.
