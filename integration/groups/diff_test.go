@@ -46,8 +46,9 @@ spec:
 `
 
 func TestDiffAndDrift_OnRealAPIServers(t *testing.T) {
+	// Only a full cluster runs admission webhooks and converts the stringData of a Secret.
 	env := testenv.UpForTest(t, testenv.Options{
-		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, Clusters: 3,
+		Clouddriver: testenv.NoClouddriver, Cluster: testenv.FullCluster, Clusters: 3,
 	})
 	x := newTerminal(t, env)
 	for name, test := range map[string]func(*testing.T, terminal, string){
@@ -80,7 +81,9 @@ func TestDiffAndDrift_OnRealAPIServers(t *testing.T) {
 
 func (x terminal) deploy(t *testing.T, name, manifests string) {
 	t.Helper()
-	x.expect(t, manifests, "kubectl "+name+" -- -n "+name+" apply -f -", 0)
+	if code, output := x.run(t, manifests, "kubectl "+name+" -- -n "+name+" apply -f -"); code != 0 {
+		t.Fatalf("the deploy failed: %s", output)
+	}
 }
 
 func testPreview(t *testing.T, x terminal, name string) {
