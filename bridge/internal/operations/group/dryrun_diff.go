@@ -1,10 +1,9 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
@@ -98,10 +97,10 @@ func (m *memberDiff) setLive(ref plan.Ref, live plan.Object) {
 
 // addStep records the effect of a step whose dry run passed. expected is the object that the dry run returned, or nil.
 func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected plan.Object, a memberResult) {
-	effects := a.outcome.GetEffects()
-	hasEffect := func(verb string) bool {
-		return slices.ContainsFunc(effects, func(e *linkv1.Effect) bool { return strings.Contains(e.GetVerb(), verb) })
-	}
+	// The dry run of a patch or an undo prints only kubectl's result line.
+	isNoOp := step.Manifest == nil &&
+		(bytes.Contains(a.output, []byte("patched (no change)")) ||
+			bytes.Contains(a.output, []byte("skipped rollback")))
 	if step.IsTrafficPatch { // The pods have different names in each cluster, so they share one entry.
 		m.object(plan.Ref{Kind: "pod", Namespace: step.Ref.Namespace}).result = diff.Result{Action: diff.Updated,
 			Note: "traffic labels"}
@@ -111,10 +110,10 @@ func (m *memberDiff) addStep(ctx context.Context, step plan.Step, expected plan.
 	case step.Op.GetDelete() != nil && a.inconclusive:
 		o.result = diff.Result{Action: diff.Deleted, Note: "if it exists; " + noteNoResult}
 	case step.Op.GetDelete() != nil:
-		o.result = deletionResult(step, effects)
+		o.result = deletionResult(step, a.outcome.GetEffects())
 	case step.Op.GetRolloutRestart() != nil:
 		o.result = diff.Result{Action: diff.Restarted}
-	case hasEffect("(no change)") || hasEffect("skipped rollback"):
+	case isNoOp:
 		if o.result.Action == "" {
 			o.result = diff.Result{Action: diff.Unchanged}
 		}
