@@ -96,6 +96,8 @@ func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 		t.Errorf("the new group inherited %d manifests", n)
 	}
 	expect("update own group", http.StatusOK)(setGroup(asManager, "team-a-own", "team-a-1"))
+	expect("roll back own group without rollouts", http.StatusNotFound)(
+		manager.post("RollBackRollout", `{"group":"team-a-own"}`))
 	expect("sync own group", http.StatusOK)(manager.post("SyncGroup", `{"group":"team-a-own"}`))
 	expect("delete own group", http.StatusOK)(manager.post("DeleteGroup", `{"name":"team-a-own"}`))
 }

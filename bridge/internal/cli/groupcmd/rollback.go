@@ -65,12 +65,12 @@ func rollBack(o *cmdutil.Options, c *cobra.Command, request *adminv1.RollBackRol
 	}
 	r := response.GetRollout()
 	err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+		if request.GetDryRun() {
+			fmt.Fprint(w, "Dry run: nothing was changed. A rollback would have this result:\n\n")
+		}
 		output.PrintRow(w, "ROLLOUT", r.GetId())
 		output.PrintRow(w, "CHANGE", DescribeChange(r))
 		printRollback(o, w, r.GetRollback())
-		if request.GetDryRun() {
-			fmt.Fprintln(w, "\nThis was a dry run; nothing was changed.")
-		}
 	})
 	for _, m := range r.GetRollback().GetMembers() {
 		if m.GetState() != string(rollback.MemberRestored) {

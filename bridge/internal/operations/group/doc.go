@@ -20,6 +20,10 @@
 //  7. check.go waits until the member is healthy. After the wave, soak.go and soak_pods.go check that it stays healthy.
 //  8. finish.go reports the result, with the commands' output (output.go).
 //
+// A rollback undoes a rollout (package rollback). rollback_capture.go and rollback_desired.go store the previous state
+// (rollback_store.go). rollback.go starts a rollback, rollback_run.go runs it, and rollback_resume.go finds those that
+// have no owner. rollback_order.go, rollback_member.go and rollback_health.go are its steps.
+//
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
 // Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
 // capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
@@ -43,6 +47,9 @@
 //   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
+//   - With autoRollback, no member is changed before its previous state is stored. A resumed rollout keeps that state.
+//   - A rollback never stops a rollout, and never changes an object that another rollout is changing or has deployed
+//     since. It needs only the database, so any bridge can resume it.
 //   - Each member is assessed with its own policy. A rollout never requests container log lines.
 //   - A read includes the responses of all members, or names the members that are missing. A status read skips a member
 //     only if the last rollout found it healthy and its cached copy confirms that.

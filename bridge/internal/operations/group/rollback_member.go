@@ -177,6 +177,13 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 		r.newerChanges[[2]string{member, c.PlanKey}]); reason != "" {
 		return rollback.Decision{State: rollback.Changed, Reason: reason}, a
 	}
+	// The created objects and the labels of pods must match the objects that were not rolled back.
+	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
+		return o.State.IsProblem() && !o.Ref.HasKind("pod")
+	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch) {
+		return rollback.Decision{State: rollback.Failed,
+			Reason: r.result.Objects[i].Ref.String() + " was not rolled back and may need it"}, a
+	}
 	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
 		if kept, a := r.checkDependents(ctx, c, live); kept.Reason != "" || !a.ok() {
 			return kept, a
@@ -266,12 +273,6 @@ func (r memberRestorer) followUp(c rollback.Change, d rollback.Decision, a membe
 func (r memberRestorer) checkDependents(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	memberResult) {
 	success := successResult(r.result.Name)
-	for _, o := range r.result.Objects {
-		if c.IsCreation() && o.State.IsProblem() && !o.Ref.HasKind("pod") {
-			return rollback.Decision{State: rollback.Failed,
-				Reason: o.Ref.String() + " was not rolled back and may need it"}, success
-		}
-	}
 	for _, kind := range c.DependentKinds() {
 		others, a := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: kind, Namespace: live.Ref().Namespace}, "")
 		// Ignore a kind that the account cannot list, unless its objects could hold data.
