@@ -73,6 +73,8 @@ func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 	expect("create as operator", http.StatusOK)(setGroup(b, "other", "team-a-*"))
 	expect("sync with a foreign pattern", http.StatusForbidden)(
 		manager.post("SyncGroup", `{"group":"team-a-shared","accounts":["team-a-1"]}`))
+	expect("roll back with a foreign pattern", http.StatusForbidden)(
+		manager.post("RollBackRollout", `{"group":"team-a-shared"}`))
 	expect("sync with a foreign name", http.StatusForbidden)(
 		manager.post("SyncGroup", `{"group":"other","accounts":["team-a-1"]}`))
 	until := time.Now().Add(time.Hour).Format(time.RFC3339)

@@ -48,7 +48,7 @@ func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) 
 	live, a := r.groups.getObject(ctx, r.result.Name, get)
 	switch {
 	case !a.ok():
-		return c.Ref.String() + ": " + a.toProblem(nil, !c.Ref.IsNativeKind()).Reason
+		return c.Ref.String() + ": " + a.toProblem(nil, c.MayTouchSecret()).Reason
 	case live == nil:
 		return c.Ref.String() + " was deleted"
 	case !c.Ref.IsWorkload() && !policy.ShouldWaitFor(live) || live.NestedObject("spec")["paused"] == true:
@@ -61,7 +61,7 @@ func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) 
 	if c.Ref.HasKind("statefulSet") {
 		r.deleteBlockingPods(ctx, c, live)
 	}
-	problem := healthProblem(status, !c.Ref.IsWorkload())
+	problem := healthProblem(status, c.MayTouchSecret())
 	return c.Ref.String() + ": " + cmp.Or(problem.Summary, problem.Reason)
 }
 

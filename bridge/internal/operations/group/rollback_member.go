@@ -130,8 +130,7 @@ func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 		r.fail(ctx, "the agent is not connected")
 	case !a.ok() && ctx.Err() != nil:
 	case !a.ok():
-		// A custom resource can embed a Secret, which the cluster's message could quote.
-		reason := a.toProblem(nil, c.Ref.HasKind("secret") || !c.Ref.IsNativeKind()).Reason
+		reason := a.toProblem(nil, c.MayTouchSecret()).Reason
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
 			Reason: reason})
 	case d.State != rollback.Unchanged:

@@ -237,6 +237,46 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 	})
 }
 
+func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deploy(applyWeb("2")))
+		var raced sync.Map
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetPatch() == nil {
+				return nil, "", nil
+			}
+			if _, again := raced.LoadOrStore(member, true); again {
+				return nil, "", nil
+			}
+			if member == "shop-01" { // In the other members, only the status has changed.
+				w.kubectl(member, applyWeb("hotfix"))
+			}
+			return serverError("Conflict", "the object has been modified"), "", nil
+		}
+		expectText(t, w.rollBack(t, RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
+		w.expect(t, webKey, "1 hotfix 1", imageField)
+	})
+}
+
+func TestRollBack_DoesNotQuoteSecrets(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		for _, value := range []string{"1", "2"} {
+			w.mustRollOut(t, deploy(applyCommand(strings.Replace(configMap("login", value), "ConfigMap", "Secret", 1))))
+		}
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetPatch() != nil {
+				return serverError("Invalid", "invalid value "+secretValue), "", nil
+			}
+			return nil, "", nil
+		}
+		if message := w.rollBack(t, RollbackOptions{}); !strings.Contains(message, "did not roll back secret login") ||
+			strings.Contains(message, secretValue) {
+			t.Errorf("got %q", message)
+		}
+	})
+}
+
 func TestRollBack_PreventsUndoToRolledBackVersion(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deploy(applyWeb("1")))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/internal/redact"
 )
 
 // Change is one object that a rollout changed or may have changed in a member.
@@ -77,6 +78,13 @@ func (c Change) IsCreation() bool { return c.before == nil && !c.isUncertain }
 // RunsPods reports whether the object may run pods that depend on the rollout's other objects. Any custom resource may.
 func (c Change) RunsPods() bool {
 	return c.Ref.IsWorkload() || c.Ref.HasKind("cronJob") || !c.Ref.IsNativeKind()
+}
+
+// MayTouchSecret reports whether any version of the object is or embeds a Secret, which the cluster's messages could
+// then quote.
+func (c Change) MayTouchSecret() bool {
+	return c.Intent.MayTouchSecret || c.Ref.HasKind("secret") ||
+		c.before != nil && redact.MayTouchSecret(c.CreateOperation())
 }
 
 // IsAlwaysKept reports whether a rollback never writes to the object, whatever its live state is.

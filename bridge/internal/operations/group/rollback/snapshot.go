@@ -55,10 +55,13 @@ type Intent struct {
 	PatchType      string `json:"patchType,omitempty"`
 	Patch          string `json:"patch,omitempty"`
 	IsTrafficPatch bool   `json:"traffic,omitempty"`
+	// MayTouchSecret is true if that field of any step is true.
+	MayTouchSecret bool `json:"secret,omitempty"`
 }
 
 // AddStep records a step that changes the object.
 func (in *Intent) AddStep(step plan.Step) {
+	in.MayTouchSecret = in.MayTouchSecret || step.MayTouchSecret
 	switch op := step.Op; {
 	case step.Manifest != nil:
 		in.Manifest, in.Applies = plan.Manifests(op), op.GetApply() != nil
