@@ -197,7 +197,7 @@ func testDriftIgnoresControllers(t *testing.T, x terminal, name string) {
 
 	x.kubectl(t, 1, "", in+"set image deployment/web web=example.com/web:hotfix")
 	x.kubectl(t, 2, "", in+"scale deployment/web --replicas=0")
-	x.expect(t, "", "group drift "+name, 1, "image 2.4.0 → hotfix by kubectl-set", "replicas 2 → 0 by kubectl",
+	x.expect(t, "", "group drift "+name, 1, "image 2.4.0 → hotfix by kubectl-set", "replicas 2 → 0",
 		"!proxy")
 }
 

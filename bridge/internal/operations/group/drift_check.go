@@ -24,6 +24,9 @@ var (
 	ErrEmptyGroup      = errors.New(`the group has no members; see "fairlead group list"`)
 )
 
+// kedaLabel marks the autoscalers that KEDA creates. KEDA itself scales their targets to zero.
+const kedaLabel = "scaledobject.keda.sh/name"
+
 // deployedObject is an object of the desired state that a drift check covers.
 type deployedObject struct {
 	*desiredObject
@@ -195,17 +198,18 @@ func (c *memberComparison) withoutControlledFields(o deployedObject, step plan.S
 // isAutoscaled reports whether an autoscaler owns the replicas of a live object. manager is the field manager of the
 // replicas, or "".
 func (c *memberComparison) isAutoscaled(live plan.Object, manager string) (bool, memberResult) {
-	ref, isManual := live.Ref(), strings.HasPrefix(manager, "kubectl")
-	if isManual && fmt.Sprint(live.NestedObject("spec")["replicas"]) == "0" {
-		return false, successResult(c.member) // An autoscaler leaves a workload without replicas alone.
-	}
+	ref, isZero := live.Ref(), fmt.Sprint(live.NestedObject("spec")["replicas"]) == "0"
 	autoscalers, a := c.list("horizontalpodautoscalers.autoscaling", ref.Namespace)
-	if a.failedWith("Forbidden") && (isManual || manager == "kube-controller-manager") {
+	if isManual := strings.HasPrefix(manager, "kubectl"); a.failedWith("Forbidden") &&
+		(isManual || manager == "kube-controller-manager") {
 		return !isManual, successResult(c.member)
 	}
 	return slices.ContainsFunc(autoscalers, func(autoscaler plan.Object) bool {
-		target := autoscaler.NestedObject("spec", "scaleTargetRef")
-		return target.StringField("name") == ref.Name && strings.EqualFold(target.StringField("kind"),
-			live.StringField("kind"))
+		spec := autoscaler.NestedObject("spec")
+		target := spec.NestedObject("scaleTargetRef")
+		// An ordinary autoscaler never scales to zero, and it stops if someone else does.
+		scalesToZero := fmt.Sprint(spec["minReplicas"]) == "0" || autoscaler.Labels()[kedaLabel] != ""
+		return target.StringField("name") == ref.Name && (!isZero || scalesToZero) &&
+			strings.EqualFold(target.StringField("kind"), live.StringField("kind"))
 	}), a
 }
