@@ -195,6 +195,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 		"fences a stale write without affecting its transaction":           testFencedWrite,
 		"no write of the old epoch commits after an attach":                testAttachUnderLoad,
 		"writes of an account take effect in order":                        testWriteOrder,
+		"reads only the requested rows of its own caching agents":          testReadRows,
 		"rejects only the invalid row":                                     testPoisonRow,
 		"reports invalid bodies and stores the rest":                       testInvalidBodies,
 		"names that collide under the collation":                           testCollationCollisions,

@@ -95,7 +95,12 @@ func withoutReplicas(spec Object) Object {
 }
 
 func hashJSON(value any) string {
-	sum := sha256.Sum256(encodeOnce(value))
+	content, isEncoded := value.(encodedJSON)
+	if !isEncoded {
+		const typicalBytes = 6 << 10
+		content = appendJSON(make([]byte, 0, typicalBytes), value)
+	}
+	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:12])
 }
 

@@ -8,11 +8,8 @@ import (
 // encodedJSON is a value that is already encoded.
 type encodedJSON []byte
 
-// encodeOnce returns the JSON of a value, unless the value is already encoded.
+// encodeOnce encodes a value that several larger values contain.
 func encodeOnce(value any) encodedJSON {
-	if encoded, ok := value.(encodedJSON); ok {
-		return encoded
-	}
 	const typicalBytes = 2048
 	return appendJSON(make([]byte, 0, typicalBytes), value)
 }
