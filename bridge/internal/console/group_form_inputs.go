@@ -90,6 +90,9 @@ func splitPatterns(text string) (patterns []string) {
 
 // formatWaves returns a list of sizes, or JSON if a wave has other settings.
 func formatWaves(waves []groupspec.WaveDefinition) string {
+	if waves != nil && len(waves) == 0 {
+		return "all" // An empty input would select the default waves instead of a single wave.
+	}
 	var sizes []string
 	for _, wave := range waves {
 		if !wave.HasOnlySize() {

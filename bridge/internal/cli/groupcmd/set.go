@@ -162,5 +162,8 @@ func readGroupFile(c *cobra.Command, file string) (groupspec.Definition, error) 
 		return groupspec.Definition{}, fmt.Errorf("%s is larger than 1 MiB; expected the settings of one group", file)
 	}
 	spec, err := config.DecodeGroupFile(file, content)
-	return spec.Definition(), err
+	if err != nil {
+		return groupspec.Definition{}, cmdutil.NewError(cmdutil.ExitUsage, err.Error())
+	}
+	return spec.Definition(), nil
 }
