@@ -45,12 +45,12 @@ func TestSoak_WatchesCanary(t *testing.T) {
 		must.NoError(t, (&scenario.Application{Kube: kube, Namespace: s.Namespace}).EnsureNamespace(t.Context()))
 	}
 	t.Run("a pod that is briefly not ready fails the canary", func(t *testing.T) {
-		done := s.deployUntilSoaking(t, "flapping", "5m")
+		done := s.deployUntilSoaking(t, "flapping", "2m")
 		s.patchPodStatus(t, "flapping", func(corev1.Pod) string { return `{"conditions":[{"type":"Ready","status":"False"}]}` })
 		s.expectStopped(t, "flapping", done, "failed during the soak: deployment flapping-web: ")
 	})
 	t.Run("a restart of a pod that stays ready fails the canary", func(t *testing.T) {
-		done := s.deployUntilSoaking(t, "restarting", "5m")
+		done := s.deployUntilSoaking(t, "restarting", "2m")
 		s.patchPodStatus(t, "restarting", func(pod corev1.Pod) string {
 			status := pod.Status.ContainerStatuses[0]
 			status.RestartCount++
