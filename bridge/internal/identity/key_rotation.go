@@ -59,7 +59,8 @@ func RotateKey(ctx context.Context, s RotationStore, key *Keyring) (id string, r
 		if err != nil {
 			// Do not report rollouts, because they cannot be recreated and expire automatically. Older bridges did not
 			// re-encrypt them, so any earlier rotation may have left some unreadable.
-			if !strings.HasPrefix(name, store.RolloutSecretPrefix) {
+			if !strings.HasPrefix(name, store.RolloutSecretPrefix) &&
+				!strings.HasPrefix(name, store.PreviousStateSecretPrefix) {
 				lost = append(lost, name)
 			}
 			return nil // Lost secrets are reported together at the end.

@@ -83,8 +83,8 @@ func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {
 		Aliases: []string{"rm"},
 		Short:   "Delete a group but keep its member accounts",
 		Long: `Delete a group, the manifests that are stored for drift checks and "fairlead group sync", and the
-previous states that are stored for rollbacks. The member accounts and their clusters are not changed.
-The command fails while a rollout or a rollback is running.`,
+previous states that are stored for rollbacks. The member accounts and their clusters are not
+changed. The command fails while a rollout or a rollback is running.`,
 		Example: `  fairlead group delete eu-shops`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -18,14 +18,14 @@ func groupRollbackCommand(o *cmdutil.Options) *cobra.Command {
 	request, confirmed := &adminv1.RollBackRolloutRequest{}, false
 	command := &cobra.Command{
 		Use:   "rollback GROUP [ROLLOUT]",
-		Short: "Roll back a rollout in the clusters that it changed",
-		Long: `Roll back a rollout. Each cluster that the rollout changed gets back the resources that it had before,
-and the resources that the rollout created are removed. Resources that hold data, Jobs, and resources
-with a newer change are left as they are and listed. See docs/group-rollback.md.
+		Short: "Restore the clusters that a rollout changed",
+		Long: `Roll back a rollout. Each cluster that the rollout changed gets back the resources that it had
+before, and the resources that the rollout created are removed. Resources that hold data, Jobs, and
+resources with a newer change are left as they are and listed. See docs/group-rollback.md.
 
-ROLLOUT is an ID from "fairlead group show". The default is the newest rollout that changed something.
-Running the command again retries what was not restored; it never goes further back. If the command
-is interrupted, the rollback continues. To stop it, run "fairlead group abort".
+ROLLOUT is an ID from "fairlead group show". The default is the newest rollout that changed
+something. Running the command again retries what was not restored; it never goes further back. If
+the command is interrupted, the rollback continues. To stop it, run "fairlead group abort".
 
 The exit code is 0 only if every changed cluster was restored and is healthy.`,
 		Example: `  fairlead group rollback eu-shops --dry-run
