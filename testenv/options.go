@@ -39,6 +39,9 @@ type Options struct {
 	Gate bool `json:"gate,omitempty"`
 	// Clusters is the number of clusters, each with an agent. The default is 1.
 	Clusters int `json:"clusters"`
+	// ExtraClusters names additional clusters, which follow the others in Env.Clusters. Each has an agent and no stock
+	// account. They are embedded regardless of Cluster and Kubeconfig, so that a fleet starts within seconds.
+	ExtraClusters []string `json:"extraClusters,omitempty"`
 	// Bridges is the number of bridges. The default is 1. The first bridges are paired with the Clouddrivers, and
 	// agents are distributed across all bridges.
 	Bridges int `json:"bridges"`
@@ -134,9 +137,9 @@ func (o *Options) validate() error {
 	if o.AgentsPerCluster == 0 {
 		o.AgentsPerCluster = 1
 	}
-	if o.AgentsPerCluster < 0 || o.AgentsPerCluster*o.Clusters > 20 {
+	if clusters := o.Clusters + len(o.ExtraClusters); o.AgentsPerCluster < 0 || o.AgentsPerCluster*clusters > 20 {
 		return fmt.Errorf("%d agents for each of %d clusters: the maximum is 20 in total", o.AgentsPerCluster,
-			o.Clusters)
+			clusters)
 	}
 	if o.Clouddrivers == 0 {
 		o.Clouddrivers = 1
@@ -171,7 +174,7 @@ func (o *Options) validate() error {
 		}
 	}
 	if o.WithoutCluster && (o.Stock || o.Kubeconfig != "" || o.Clusters != 1 || o.ConfigureAgent == nil ||
-		o.Populate != nil) {
+		o.Populate != nil || len(o.ExtraClusters) > 0) {
 		return errors.New("an environment without a cluster supports only one set of agents, configured with ConfigureAgent, and no built-in account")
 	}
 	if o.Stock && o.Clouddriver == NoClouddriver {

@@ -72,6 +72,8 @@ type clusterComponent struct {
 	plane      *controlPlane
 	kubeconfig string
 	kwokPort   int
+	// extra reports whether the cluster is one of Options.ExtraClusters.
+	extra bool
 	// prebuilt reports whether the control plane consists of released binaries.
 	prebuilt        bool
 	agentPorts      []int             // the admin and metrics ports of each agent
@@ -132,7 +134,7 @@ func newLauncher(options Options) (*launcher, error) {
 			return nil, err
 		}
 	}
-	for n := range options.Clusters {
+	for n := range options.Clusters + len(options.ExtraClusters) {
 		if err := u.addCluster(n); err != nil {
 			return nil, err
 		}
@@ -192,10 +194,13 @@ func (u *launcher) logPath(name string) string {
 	return filepath.Join(u.options.Dir, "logs", name+".log")
 }
 
-// addCluster allocates the directory and ports of cluster n. Clusters are named demo, demo-2, demo-3 and so on.
+// addCluster allocates the directory and ports of cluster n. Except for the extra clusters, they are named demo,
+// demo-2, demo-3 and so on.
 func (u *launcher) addCluster(n int) error {
-	name := "demo"
-	if n > 0 {
+	name, extra := "demo", n >= u.options.Clusters
+	if extra {
+		name = u.options.ExtraClusters[n-u.options.Clusters]
+	} else if n > 0 {
 		name = fmt.Sprintf("demo-%d", n+1)
 	}
 	dir := u.file("cluster-" + name)
@@ -209,16 +214,16 @@ func (u *launcher) addCluster(n int) error {
 		return err
 	}
 	c := &clusterComponent{
-		index: n, name: name, plane: plane, kubeconfig: plane.kubeconfig(),
+		index: n, name: name, extra: extra, plane: plane, kubeconfig: plane.kubeconfig(),
 		kwokPort: ports[0], agentPorts: ports[1:],
 		apiReady: newFuture[struct{}](), stockKubeconfig: newFuture[string](),
 	}
-	if u.options.Kubeconfig != "" {
+	if u.options.Kubeconfig != "" && !extra {
 		c.plane, c.kubeconfig = nil, u.options.Kubeconfig
 	}
 	u.clusters = append(u.clusters, c)
 	info := KubeCluster{Name: name, Kubeconfig: c.kubeconfig}
-	if u.options.Stock {
+	if u.options.Stock && !extra {
 		info.StockAccount = name + "-stock"
 	}
 	if u.bridges != nil {

@@ -38,6 +38,13 @@ func (u *launcher) chooseCluster(ctx context.Context) error {
 	return err
 }
 
+func (u *launcher) clusterKind(c *clusterComponent) string {
+	if c.extra {
+		return EmbeddedCluster
+	}
+	return u.options.Cluster
+}
+
 func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error {
 	name := processName("kube", c.index)
 	if c.plane == nil {
@@ -50,13 +57,13 @@ func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error 
 		return err
 	}
 	c.apiReady.set(struct{}{})
-	if u.options.Stock {
+	if u.options.Stock && !c.extra {
 		if err := u.createStockKubeconfig(ctx, c); err != nil {
 			return err
 		}
 	}
 	switch {
-	case c.plane == nil || u.options.Cluster == EmbeddedCluster:
+	case c.plane == nil || u.clusterKind(c) == EmbeddedCluster:
 		return nil // the cluster already has nodes
 	case u.options.Cluster == DockerCluster || c.prebuilt:
 		return u.startNodeSimulator(ctx, c)
@@ -95,7 +102,7 @@ func (u *launcher) startControlPlane(ctx context.Context, name string, c *cluste
 	if err != nil {
 		return err
 	}
-	u.progress.Update(name, "starting the %s cluster", u.options.Cluster)
+	u.progress.Update(name, "starting the %s cluster", u.clusterKind(c))
 	spec.Name, spec.Health = name, kubeProbePrefix+c.kubeconfig
 	p, err := u.start(ctx, spec)
 	if err != nil {
@@ -109,7 +116,7 @@ func (u *launcher) startControlPlane(ctx context.Context, name string, c *cluste
 }
 
 func (u *launcher) controlPlaneSpec(ctx context.Context, c *clusterComponent, log string) (process.Spec, error) {
-	switch u.options.Cluster {
+	switch u.clusterKind(c) {
 	case EmbeddedCluster:
 		program, err := u.cache.Go(ctx, build.Embedded())
 		return c.plane.embeddedSpec(program, log), err

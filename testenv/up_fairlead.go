@@ -204,7 +204,7 @@ func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverCompo
 	if err != nil {
 		return err
 	}
-	for _, cluster := range u.clusters {
+	for _, cluster := range u.clusters[:u.options.Clusters] {
 		kubeconfig, err := cluster.stockKubeconfig.get(ctx)
 		if err != nil {
 			return err
