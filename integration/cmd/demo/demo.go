@@ -140,15 +140,14 @@ func formatDuration(d time.Duration) string {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Millisecond)) }
 
-// printProcesses prints the bridge and agent processes.
+// printProcesses prints the processes of the bridges and of the first cluster's agent.
 func printProcesses(env *testenv.Env) {
 	for _, b := range env.Bridges {
 		printStep("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
 			scenario.ResidentMemory(b.PID), b.Agents, b.Plugin))
 	}
-	for _, a := range env.Agents {
-		printStep("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.ResidentMemory(a.PID)))
-	}
+	a := env.Agents[0]
+	printStep("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.ResidentMemory(a.PID)))
 }
 
 // runDemoWithoutClouddriver runs the parts of the demo that need only the bridge.
@@ -235,11 +234,10 @@ func showCache(ctx context.Context, env *testenv.Env, s *scenario.Application) e
 func kubectl(ctx context.Context, env *testenv.Env, account string, manifest map[string]any,
 	arguments ...string) (string, error) {
 	b := env.Bridges[0]
-	self, err := os.Executable()
+	cli, err := findCLI()
 	if err != nil {
 		return "", err
 	}
-	cli := filepath.Join(filepath.Dir(self), "fairlead")
 	args := append([]string{"--bridge", b.Admin, "--token-file", b.AdminTokenFile, "kubectl", account, "--"},
 		arguments...)
 	command := exec.CommandContext(ctx, cli, args...)
@@ -254,4 +252,10 @@ func kubectl(ctx context.Context, env *testenv.Env, account string, manifest map
 		return "", fmt.Errorf("fairlead kubectl: %s", exit.Stderr)
 	}
 	return string(out), err
+}
+
+// findCLI returns the path of the fairlead CLI, which "make demo" puts next to this program.
+func findCLI() (string, error) {
+	self, err := os.Executable()
+	return filepath.Join(filepath.Dir(self), "fairlead"), err
 }

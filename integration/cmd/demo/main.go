@@ -1,5 +1,6 @@
 // Command demo starts a complete environment and demonstrates the main scenario: a deploy through a real Clouddriver
-// reaches a cluster through its agent and appears in the cached views, and a broken deploy fails with its reason.
+// reaches a cluster through its agent and appears in the cached views, a broken deploy fails with its reason, and a bad
+// release to five clusters is rolled back after it fails in the canary.
 package main
 
 import (
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/fairlead/fairlead/integration/scenario"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -55,6 +57,7 @@ func run(ctx context.Context) error {
 	}
 	options.WithoutKubectl = options.Clouddriver == testenv.NoClouddriver
 	options.Stock = !options.WithoutKubectl && os.Getenv("COMPARE") != ""
+	scenario.AddFleet(&options)
 	env, err := testenv.Up(ctx, options)
 	if ctx.Err() != nil && os.Getenv("DIR") == "" {
 		return errors.Join(errInterrupted, os.RemoveAll(dir)) // Up leaves nothing running when it fails
@@ -72,6 +75,9 @@ func run(ctx context.Context) error {
 		err = runDemo(ctx, env)
 	} else {
 		err = runDemoWithoutClouddriver(ctx, env)
+	}
+	if err == nil {
+		err = showFleetRollout(ctx, env)
 	}
 	if ctx.Err() != nil {
 		err = errInterrupted // any other error is a result of the interrupt
@@ -119,6 +125,7 @@ func printNextSteps(env *testenv.Env) {
 	cli := fmt.Sprintf("bin/fairlead --bridge %s --token-file %s", b.Admin, b.AdminTokenFile)
 	printStep("", "  "+cli+" status")
 	printStep("", fmt.Sprintf("  %s kubectl %s -- get deployment,pod -n %s -o json", cli, env.Clusters[0].Account, namespace))
+	printStep("", "  "+cli+" group show "+scenario.FleetGroup)
 	printStep("", "  Open "+b.Admin+"/console/ and sign in with the token in "+b.AdminTokenFile)
 	printStep("", "  bin/testenv status --dir "+env.Dir())
 	printStep("", "  bin/testenv down --dir "+env.Dir())
