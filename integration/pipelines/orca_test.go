@@ -49,6 +49,7 @@ type stageExecution struct {
 		LastTask struct{ ID string } `json:"kato.last.task.id"`
 		Tasks    []struct {
 			Exception struct{ Message string }
+			History   []struct{ Status string }
 		} `json:"kato.tasks"`
 		// Jobs lists the names of the Jobs that the stage created, by namespace.
 		Jobs map[string][]string `json:"deploy.jobs"`

@@ -28,6 +28,7 @@ func TestGroupRestarts(t *testing.T) {
 		{"bridge_before_agent_deploy", defaultGroup, func(c *testCase) {
 			deployWhileBridgeIsDown(c.newCase(c.t, c.clusters[third].account, third))
 		}},
+		{"bridge_during_rollback", defaultGroup, bridgeKilledDuringRollback},
 		{"database", defaultGroup, func(c *testCase) { restartDuringRollout(c, "mysql") }},
 		{"orca", defaultGroup, func(c *testCase) { restartDuringRollout(c, "orca") }},
 	} {

@@ -116,6 +116,13 @@ func (c *testCase) readConfiguration(ctx context.Context, from cluster, state *n
 	for _, service := range services.Items {
 		state.add("Service", service.ObjectMeta, "")
 	}
+	claims, err := core.PersistentVolumeClaims(c.namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for _, claim := range claims.Items {
+		state.add("PersistentVolumeClaim", claim.ObjectMeta, "")
+	}
 	return nil
 }
 
