@@ -207,6 +207,20 @@ func olderRevisionDoesNotFail(c *testCase) {
 	c.expect(healthyWeb("web:1")...)
 }
 
+// The rerun changes nothing, so its pods have already been unschedulable for longer than the limit.
+func rerunGetsTheFullLimit(c *testCase) {
+	stage := c.deploy(c.gated(c.deployment("web:1")).failingAfter("20s"))
+	c.runToFailure(stage)
+	id := c.start(stage)
+	c.awaitDetails(id, "node affinity/selector")
+	status, err := c.readStatus(c.ctx, c.env.REST(), c.clusters[c.members[0]].account, "deployment web")
+	if err != nil || !status.Failed.State {
+		c.t.Errorf("want a failed status outside the pipeline, got %+v: %v", status, err)
+	}
+	c.openGate(c.members...)
+	c.awaitStatus(id, succeeded)
+}
+
 // After its only crash, the container needs longer than the limit to become ready.
 func recoveredRestartDoesNotFail(c *testCase) {
 	probe := object{"httpGet": object{"path": "/healthz", "port": 80}, "initialDelaySeconds": 12}

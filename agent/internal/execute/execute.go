@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   - Run never panics and never returns nil.
-//   - Nothing that an operation starts outlives Run, and operations share only cached cluster metadata.
+//   - Nothing that an operation starts outlives Run, and operations share only cached cluster metadata and the
+//     start times of pipeline stages (stages.go).
 //   - Output is complete when Run returns, and memory use does not grow with the length of a list.
 //   - No files are written and no global state is changed.
 package execute
@@ -37,6 +38,7 @@ type Executor struct {
 	podWaitTimeout time.Duration
 	// diagnoseTimeout limits the reads that explain why a workload is not healthy. Tests change it.
 	diagnoseTimeout time.Duration
+	stages          stageTracker
 }
 
 // Options configures an Executor.
@@ -119,6 +121,12 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	if err != nil {
 		return failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
 	}
+	var waitingSince time.Time
+	if op.GetGet().GetDiagnose() {
+		waitingSince = e.stages.observe(op.GetCaller(), false)
+	} else if !isReadOnly(op) && op.GetRehearsal() == nil {
+		defer e.stages.observe(op.GetCaller(), true)
+	}
 	if inner := op.GetRehearsal().GetOperation(); inner != nil {
 		op, r.dryRun = inner, true
 		r.EnableDryRun()
@@ -127,6 +135,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		r.DisableRequestTimeout()
 	}
 	err = r.dispatch(op)
+	limitCauseAges(r.causes, waitingSince)
 	outcome = &linkv1.Outcome{
 		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.stderrLines, Effects: r.effects,
 		DurationMs: uint64(r.APIWaitTime().Milliseconds()), Causes: r.causes,

@@ -69,6 +69,9 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	report func(rollout.Problem)) rollout.Result {
 	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member), reportProgress: report}
 	defer e.setMemberDetail(a.Member, c.detail)
+	if c.detail.firstCheckAt.IsZero() {
+		c.detail.firstCheckAt = time.Now()
+	}
 	p, timeout := e.plans[a.Member], a.Timeout
 	if p.planningFailed() {
 		return rollout.Result{Problem: p.problem}
@@ -219,6 +222,10 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		return finalResult(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
 	case step.Op.GetRolloutPause() != nil:
 		return finalResult(rollout.Success, "")
+	}
+	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
+	for _, cause := range a.outcome.GetCauses() {
+		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.detail.firstCheckAt).Milliseconds()))
 	}
 	status := c.groups.HealthPolicy.For(c.memberName).Assess(live, a.outcome.GetCauses())
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.

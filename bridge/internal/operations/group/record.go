@@ -78,6 +78,9 @@ type memberDetail struct {
 	StartedAt       time.Time `json:"startedAt,omitzero"`
 	// Objects maps the key of each step's object (plan.Ref.Key) to its fingerprints.
 	Objects map[string]trackedObject `json:"objects,omitempty"`
+	// firstCheckAt is when this bridge began to check the member's health. It is not stored, because bridges do not
+	// share a clock.
+	firstCheckAt time.Time
 }
 
 // trackedObject records the fingerprints of one object that a rollout changes in one member. Each fingerprint is nil

@@ -1,0 +1,98 @@
+package execute
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestDiagnose_CountsCausesFromTheStagesDeploy(t *testing.T) {
+	f, manifest := newDiagnoseFixture(t, startClusterWithControllers(t)), workloadManifest("Deployment", 1, "crash", "")
+	f.create("default", manifest)
+	f.await("default", "Deployment", 1)
+	// Advance the API server's clock, so that the crash loop is a day old.
+	f.intercept = func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		response, err := next.RoundTrip(r)
+		if err == nil {
+			response.Header.Set("Date", time.Now().Add(24*time.Hour).UTC().Format(http.TimeFormat))
+		}
+		return response, err
+	}
+	run := func(execution string, op *linkv1.Operation) *linkv1.Outcome {
+		op.Caller = &linkv1.Caller{Execution: execution}
+		return f.Run(t.Context(), op, io.Discard)
+	}
+	readAge := func(execution string) time.Duration {
+		op := get("Deployment", "web").op("default")
+		op.GetGet().Diagnose = true
+		outcome := run(execution, op)
+		if len(outcome.GetCauses()) != 1 {
+			t.Fatalf("got %v, want one cause", outcome)
+		}
+		return time.Duration(outcome.GetCauses()[0].GetAgeMs()) * time.Millisecond
+	}
+
+	start := time.Now()
+	if age := readAge("run:stage:wait"); age > time.Since(start) {
+		t.Errorf("the stage's first read got an age of %s", age)
+	}
+	if age := readAge(""); age < 23*time.Hour {
+		t.Errorf("a read outside a pipeline got an age of %s", age)
+	}
+	// A restarted stage keeps its IDs.
+	restart := time.Now()
+	run("run:stage:deploy", create(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"fix"}}`, "").op("default"))
+	if age := readAge("run:stage:wait"); age > time.Since(restart) {
+		t.Errorf("the restarted stage got an age of %s", age)
+	}
+}
+
+func TestStageTracker_CountsFromTheLastChangeOrTheFirstRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tracker stageTracker
+		for i, step := range []struct {
+			after     time.Duration
+			execution string
+			isChange  bool
+			want      time.Duration
+		}{
+			{0, "run:a:deploy", true, 0},
+			{5 * time.Second, "run:a:wait", false, 5 * time.Second},
+			{0, "run:b:wait", false, 0},
+			{5 * time.Second, "run:b:wait", false, 5 * time.Second},
+			{0, "rerun:a:deploy", true, 0},
+			{0, "run:a:wait", false, 10 * time.Second},
+			{stageTTL, "run:a:wait", false, stageTTL + 10*time.Second},
+			{0, "run:a:deploy", true, 0},
+			{stageTTL + time.Second, "run:a:wait", false, 0},
+		} {
+			time.Sleep(step.after)
+			since := tracker.observe(&linkv1.Caller{Execution: step.execution}, step.isChange)
+			if got := time.Since(since); got != step.want {
+				t.Errorf("step %d: %s has waited for %s, want %s", i, step.execution, got, step.want)
+			}
+		}
+	})
+}
+
+func TestStageTracker_KeepsActiveStagesWhenFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tracker stageTracker
+		active, start := &linkv1.Caller{Execution: "run:active:wait"}, time.Now()
+		for i := range maxTrackedStages + 10 {
+			if since := tracker.observe(active, false); !since.Equal(start) {
+				t.Fatalf("the active stage was dropped after %d other stages", i)
+			}
+			time.Sleep(time.Millisecond)
+			tracker.observe(&linkv1.Caller{Execution: fmt.Sprint("run:", i)}, true)
+		}
+		if len(tracker.stages) != maxTrackedStages {
+			t.Errorf("got %d stages, want %d", len(tracker.stages), maxTrackedStages)
+		}
+	})
+}
