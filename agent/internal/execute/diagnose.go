@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -214,7 +215,8 @@ func listItems[T any](d *diagnosisReader, apiPath, resource string, options meta
 	return d.checkSucceeded(errListTooLong)
 }
 
-// logTail returns the last lines of the container whose exit is the cause, or "" if there is no such log.
+// logTail returns the last lines of the container whose exit is the cause, or "" if there is no such log. If the
+// log cannot be read, logTail returns one line that says why.
 func (d *diagnosisReader) logTail(cause diagnosis.Cause, lines int) string {
 	if !cause.HasLog {
 		return ""
@@ -223,12 +225,14 @@ func (d *diagnosisReader) logTail(cause diagnosis.Cause, lines int) string {
 		Param("container", cause.Container).Param("previous", strconv.FormatBool(cause.UsePreviousLog)).
 		Param("tailLines", strconv.Itoa(lines)).Param("limitBytes", strconv.Itoa(maxLogTailBytes)).
 		MaxRetries(0).Stream(d.ctx)
-	if !d.checkSucceeded(err) {
-		return ""
+	var log []byte
+	if err == nil {
+		defer func() { _ = body.Close() }()
+		log, err = io.ReadAll(io.LimitReader(body, maxLogTailBytes))
 	}
-	defer func() { _ = body.Close() }()
-	log, err := io.ReadAll(io.LimitReader(body, maxLogTailBytes))
-	d.checkSucceeded(err)
+	if !d.checkSucceeded(err) && len(log) == 0 {
+		return "log lines are unavailable: " + strings.Join(strings.Fields(err.Error()), " ")
+	}
 	return string(log)
 }
 

@@ -281,6 +281,17 @@ func TestDiagnose_Reads(t *testing.T) {
 			}
 		})
 	}
+	t.Run("explain missing log lines", func(t *testing.T) {
+		f := intercepting(t, "get pods/log", func(http.RoundTripper, *http.Request) (*http.Response, error) {
+			return jsonResponse(http.StatusInternalServerError,
+				`{"kind":"Status","apiVersion":"v1","status":"Failure","code":500,"message":"no route to the kubelet"}`)
+		})
+		want := "log lines are unavailable: no route to the kubelet"
+		if causes := f.get("default", "Deployment", 2); len(causes) != 1 ||
+			!slices.Contains(causes[0].GetLogLines(), want) {
+			t.Errorf("got %v, want the line %q", causes, want)
+		}
+	})
 	t.Run("stop at the timeout", func(t *testing.T) {
 		f := intercepting(t, "list replicasets.apps", func(_ http.RoundTripper, r *http.Request) (*http.Response,
 			error) {

@@ -123,6 +123,9 @@ func findKey(path string) *Key {
 // suggestKey returns a hint for an unknown key: a key with the same name in another section, or a key with a similar
 // spelling.
 func suggestKey(path string) string {
+	if path == "health.logLines" { // Only an account policy has this setting.
+		return "; did you mean accounts.policies[].health.logLines?"
+	}
 	name := path[strings.LastIndexByte(path, '.')+1:]
 	best, minDistance := "", len(path)/3+2
 	for _, known := range allPaths() {

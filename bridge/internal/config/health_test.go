@@ -31,6 +31,7 @@ func TestHealth_RejectsInvalidSettings(t *testing.T) {
 	for content, want := range map[string]string{
 		"health: {failAfter: 30}":  `health.failAfter: invalid value "30"; expected a duration`,
 		"health: {failAfter: -1s}": "health.failAfter: invalid value -1s: must not be negative",
+		"health: {logLines: 20}":   "did you mean accounts.policies[].health.logLines?",
 		policy("failAfter: soon"):  `accounts.policies[0].health.failAfter: invalid value "soon"`,
 		policy("failAfter: -1s"):   "must not be negative",
 		policy("logLines: 51"):     `health.logLines: invalid value "51": must be a number of lines between 0 and 50`,

@@ -37,6 +37,33 @@ func ValidateAnnotations(object map[string]any) []string {
 				"resource's own metadata.annotations", quoteValue(name), intended))
 		}
 	}
+	return withResourceName(object, problems)
+}
+
+// AnnotationWarnings returns one warning for each annotation that does not apply to the object's kind. Such an
+// annotation is not an error, because tools such as Kustomize add the same annotations to every manifest.
+func AnnotationWarnings(object map[string]any) []string {
+	var warnings []string
+	t, all := typeOf(object), annotations(object)
+	if t.apiVersion == "" {
+		return nil // The API group of a patched object is unknown.
+	}
+	if _, found := all[FailAfterAnnotation]; found && !t.isWorkload() {
+		warnings = append(warnings, "annotation "+FailAfterAnnotation+" has no effect, because it applies only to "+
+			"Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs and Pods")
+	}
+	if _, found := all[WaitAnnotation]; found && !t.isCustom() {
+		warnings = append(warnings,
+			"annotation "+WaitAnnotation+" has no effect, because it applies only to custom resources")
+	}
+	return withResourceName(object, warnings)
+}
+
+// withResourceName adds the object's kind, name and namespace to the start of each problem.
+func withResourceName(object map[string]any, problems []string) []string {
+	if len(problems) == 0 {
+		return nil
+	}
 	metadata := mapField(object, "metadata")
 	resource := fmt.Sprintf("%s %q", oneLine(typeOf(object).kind, maxNameLength),
 		oneLine(stringField(metadata, "name"), maxNameLength))

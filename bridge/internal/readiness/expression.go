@@ -29,6 +29,8 @@ func fieldVariables() []string { return []string{"apiVersion", "kind", "metadata
 type Expression struct {
 	source  string
 	program cel.Program
+	// statusFields holds the paths of the status fields that the expression reads.
+	statusFields [][]string
 }
 
 // Compile compiles a CEL expression. The error has the position of the first problem and a fix.
@@ -66,7 +68,7 @@ func Compile(source string) (*Expression, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", invalid, err)
 	}
-	return &Expression{source: source, program: program}, nil
+	return &Expression{source: source, program: program, statusFields: findStatusFields(ast.NativeRep().Expr())}, nil
 }
 
 // suggestFix returns the advice for a message of the CEL compiler.

@@ -111,7 +111,7 @@ func (r Rule) check(object map[string]any) health.Status {
 		case err != nil:
 			return evaluationError("failed", err)
 		case matches:
-			return failed(joinDetails(r.Failed.describe("failed", true), describeStatus(object)))
+			return failed(joinDetails(r.Failed.describe("failed", true), r.Failed.describeFields(object)))
 		}
 	}
 	if r.Healthy == nil {
@@ -121,7 +121,7 @@ func (r Rule) check(object map[string]any) health.Status {
 	case err != nil:
 		return evaluationError("healthy", err)
 	case !matches:
-		return progressing(joinDetails(r.Healthy.describe("healthy", false), describeStatus(object)))
+		return progressing(joinDetails(r.Healthy.describe("healthy", false), r.Healthy.describeFields(object)))
 	}
 	return healthy()
 }

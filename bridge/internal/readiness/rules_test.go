@@ -64,6 +64,9 @@ func TestAssess_EvaluatesExpressions(t *testing.T) {
 		{healthy: "status.phase == 'Down'", reason: `"healthy" expression (status.phase == 'Down') is false: phase is Up: all good`},
 		{healthy: "true", failed: "true", want: health.Failed, reason: `"failed" expression (true) is true: phase is Up`},
 		{healthy: "true", failed: "true", stale: true, reason: notObservedReason},
+		{failed: "status.?error.orValue('') != '' || status.?size.orValue(0) > 1 && spec.size > 0", want: health.Failed,
+			reason: "is true: status.size is 2: phase is Up"},
+		{healthy: "self.status.size > 5 || size(status.items) == 0", reason: "is false: status.size is 2: phase is Up"},
 		{failed: "false", want: health.Healthy},
 		{healthy: "status.ready", reason: `cannot evaluate the rule's "healthy" expression: no such key: ready`},
 		{healthy: "true", failed: "status.error != ''", reason: `"failed" expression: no such key: error`},
@@ -109,5 +112,15 @@ func TestCompile_ReportsPositionAndFix(t *testing.T) {
 		if _, err := Compile(source); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 800 {
 			t.Errorf("%.40q: got %v, want %q", source, err, want)
 		}
+	}
+}
+
+func TestAssess_ShowsTheErrorThatAnExpressionTested(t *testing.T) {
+	policy := Policy{Rules: NewRules(Rule{APIGroup: "*", Kind: "*", Wait: true,
+		Failed: compileOptional(t, "status.?error.orValue('') != ''")})}
+	got := policy.Assess(map[string]any{"apiVersion": "example.com/v1", "kind": "Database",
+		"status": map[string]any{"phase": "Broken", "error": "disk full"}}, nil)
+	if !strings.HasSuffix(got.Reason, `is true: status.error is "disk full": phase is Broken`) {
+		t.Errorf("got the reason %q", got.Reason)
 	}
 }

@@ -1,5 +1,5 @@
 // Package annotations rejects changes that would set an invalid fairlead.io annotation, before they reach a cluster.
-// Package readiness defines which annotations are valid.
+// It warns about valid annotations that have no effect. Package readiness defines which annotations are valid.
 //
 // Input that cannot be decoded is not rejected here, so that the caller gets kubectl's own error for it.
 package annotations
@@ -13,6 +13,7 @@ import (
 	"maps"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -26,10 +27,19 @@ const maxProblems = 10
 
 // ValidateManifests returns the problems in the annotations of manifests. If there are more than maxProblems, a last
 // entry counts the others.
-func ValidateManifests(manifests []plan.Object) (problems []string) {
+func ValidateManifests(manifests []plan.Object) []string {
+	return collectProblems(manifests, readiness.ValidateAnnotations)
+}
+
+// Warnings is like ValidateManifests, for the annotations that have no effect on their manifest's kind.
+func Warnings(manifests []plan.Object) []string {
+	return collectProblems(manifests, readiness.AnnotationWarnings)
+}
+
+func collectProblems(manifests []plan.Object, check func(map[string]any) []string) (problems []string) {
 	omitted := 0
 	for _, manifest := range manifests {
-		for _, problem := range readiness.ValidateAnnotations(manifest) {
+		for _, problem := range check(manifest) {
 			if len(problems) < maxProblems {
 				problems = append(problems, problem)
 			} else {
@@ -45,8 +55,10 @@ func ValidateManifests(manifests []plan.Object) (problems []string) {
 
 // ValidateOperations returns an error if a manifest or a patch of any operation has an invalid annotation. It ignores
 // nil operations.
-func ValidateOperations(ops ...*linkv1.Operation) error {
-	var manifests []plan.Object
+func ValidateOperations(ops ...*linkv1.Operation) error { return validate(manifestsOf(ops...)) }
+
+// manifestsOf returns the manifests of operations. For a patch, it returns a manifest with the patched annotations.
+func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object) {
 	for _, op := range ops {
 		if patch := op.GetPatch(); patch != nil {
 			manifests = append(manifests, plan.Object{"kind": patch.GetKind(), "metadata": map[string]any{
@@ -56,6 +68,10 @@ func ValidateOperations(ops ...*linkv1.Operation) error {
 			manifests = append(manifests, decoded...)
 		}
 	}
+	return manifests
+}
+
+func validate(manifests []plan.Object) error {
 	if problems := ValidateManifests(manifests); len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
 	}
@@ -100,19 +116,28 @@ func patchedAnnotations(patch *linkv1.Patch) map[string]any {
 	return set
 }
 
-// Guard is a call.Runner that rejects a mutation with an invalid annotation. It passes all other operations to Next.
+// Guard is a call.Runner that rejects a mutation with an invalid annotation. It passes all other operations to Next,
+// and adds a warning for each annotation that has no effect.
 type Guard struct{ Next call.Runner }
 
 // Run implements call.Runner.
 func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
-	// Do not reject a resumed command, because an earlier attempt may have changed clusters.
-	if mutation && call.ResumptionOf(ctx).Token == "" {
-		if err := ValidateOperations(op); err != nil {
-			return rejection(err), nil
-		}
+	if !mutation {
+		return g.Next.Run(ctx, account, op, mutation, output)
 	}
-	return g.Next.Run(ctx, account, op, mutation, output)
+	manifests := manifestsOf(op)
+	// Do not reject a resumed command, because an earlier attempt may have changed clusters.
+	if err := validate(manifests); err != nil && call.ResumptionOf(ctx).Token == "" {
+		return rejection(err), nil
+	}
+	warnings := Warnings(manifests)
+	outcome, err := g.Next.Run(ctx, account, op, mutation, output)
+	if outcome != nil && len(warnings) > 0 {
+		outcome = proto.CloneOf(outcome) // The history may still read the original.
+		outcome.Warnings = append(outcome.Warnings, warnings...)
+	}
+	return outcome, err
 }
 
 // rejection returns the outcome of a command that failed validation. Like kubectl's own errors, it is not retryable.

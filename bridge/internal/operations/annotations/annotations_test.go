@@ -65,3 +65,24 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 		})
 	}
 }
+
+func TestGuard_WarnsAboutAnnotationsWithoutEffect(t *testing.T) {
+	widget := strings.NewReplacer("apps/v1", "example.com/v1", "Deployment", "Widget").Replace
+	for stdin, want := range map[string]string{
+		manifest("fairlead.io/fail-after: 30s"):         "",
+		widget(manifest(`fairlead.io/wait: "true"`)):    "",
+		manifest(`fairlead.io/wait: "true"`):            `Deployment "web": annotation fairlead.io/wait has no effect`,
+		widget(manifest("fairlead.io/fail-after: 30s")): `Widget "web": annotation fairlead.io/fail-after has no effect`,
+	} {
+		op, mutation, err := kubectl.Parse(strings.Fields("apply -o json -f -"), []byte(stdin))
+		if err != nil {
+			t.Fatal(err)
+		}
+		next := &fakeRunner{}
+		outcome, err := Guard{Next: next}.Run(t.Context(), "prod", op, mutation, io.Discard)
+		got := strings.Join(outcome.GetWarnings(), "\n")
+		if err != nil || next.calls != 1 || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("got the warnings %q, the error %v and %d operations, want %q", got, err, next.calls, want)
+		}
+	}
+}

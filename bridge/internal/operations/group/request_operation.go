@@ -100,8 +100,22 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 			return err
 		}
 	}
-	res.warnings = append(g.substitutionWarnings(&req), res.warnings...)
+	res.warnings = slices.Concat(g.substitutionWarnings(&req), req.annotationWarnings(), res.warnings)
 	req.respond(res, send)
+	return nil
+}
+
+// annotationWarnings returns the warnings about the annotations in one plan. All plans have the stage's manifests.
+func (r *rolloutRequest) annotationWarnings() []string {
+	for _, member := range r.members {
+		if p := r.plans[member].Plan; p != nil && len(p.Steps) > 0 {
+			var manifests []plan.Object
+			for _, step := range p.Steps {
+				manifests = append(manifests, step.Manifest)
+			}
+			return annotations.Warnings(manifests)
+		}
+	}
 	return nil
 }
 
