@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -151,16 +152,38 @@ func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
 	case forbiddenKinds == 0:
 		return "", nil
 	case anyWasSynced:
-		return allForbiddenMessage(c.connection.server), nil
+		return c.allForbiddenMessage(), nil
+	case len(c.account.Namespaces) > 0:
+		return "API server " + c.connection.server + " denies the account's user access to every kind in " +
+			c.describeNamespaces() + " (403 Forbidden); check that each namespace exists, and that a RoleBinding " +
+			"grants the user access to it", nil
 	}
 	return "API server " + c.connection.server +
 		" denies the account's user access to every kind (403 Forbidden); " +
 		"grant the user RBAC permissions, for example with the Helm value rbac.level: deploy", nil
 }
 
-func allForbiddenMessage(server string) string {
-	return "API server " + server + " now denies access to every cached kind (403 Forbidden), so the cache is no longer updated; " +
-		"restore the account's RBAC permissions"
+// allForbiddenMessage returns the problem of an account that has lost access to all of its kinds.
+func (c *Cluster) allForbiddenMessage() string {
+	denial := "API server " + c.connection.server +
+		" now denies access to every cached kind (403 Forbidden), so the cache is no longer updated; "
+	if len(c.account.Namespaces) == 0 {
+		return denial + "restore the account's RBAC permissions"
+	}
+	return "cannot cache " + c.describeNamespaces() + ": " + denial +
+		"the namespace or its RoleBinding may have been deleted"
+}
+
+// describeNamespaces names the first namespaces of an account that is limited to namespaces.
+func (c *Cluster) describeNamespaces() string {
+	names := c.account.Namespaces
+	switch more := len(names) - maxSummarizedFailures; {
+	case len(names) == 1:
+		return "namespace " + names[0]
+	case more > 0:
+		return fmt.Sprintf("namespaces %s and %d more", strings.Join(names[:maxSummarizedFailures], ", "), more)
+	}
+	return "namespaces " + strings.Join(names, ", ")
 }
 
 // These constants are keys in infoCollector.problems. credentialsProblemKey is for credentials that the API server

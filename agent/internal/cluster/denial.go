@@ -98,7 +98,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error) {
 			w.cluster.log.Warn("access to all cached kinds is forbidden; keeping the cached resources", "kind", w.kind,
 				"error", err)
 		}
-		w.cluster.setCredentialsProblem(currentTransport, allForbiddenMessage(w.cluster.connection.server))
+		w.cluster.setCredentialsProblem(currentTransport, w.cluster.allForbiddenMessage())
 		// Forget the denials, which restarts their grace periods. The kind then stays cached while the account's RBAC
 		// roles are being restored.
 		for _, scope := range w.scopes {

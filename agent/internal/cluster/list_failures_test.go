@@ -231,3 +231,17 @@ func TestListFailureSet_BoundsReportAndCoversOmittedEntries(t *testing.T) {
 		t.Errorf("got %d failures, starting with %.1000v, and the problem %q", len(failures), failures[:2], problem)
 	}
 }
+
+func TestDenial_NamesNamespacesIfEverythingIsForbidden(t *testing.T) {
+	f, proxy, first, second := newTwoNamespaceFixture(t)
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "service") })
+	proxy.rejectPaths(func(path string) bool { return strings.Contains(path, "/namespaces/") }, http.StatusForbidden,
+		failureStatus(403, "Forbidden", "no role"))
+	proxy.closeConnections()
+	problem := f.awaitFailures("/").GetProblem()
+	if !strings.HasPrefix(problem, "cannot cache namespaces "+first+", "+second+": ") ||
+		!strings.Contains(problem, "RoleBinding may have been deleted") {
+		t.Errorf("the problem %q does not name the namespaces and the likely cause", problem)
+	}
+}

@@ -51,8 +51,23 @@ func (c *Cluster) Relist(ctx context.Context, t cats.Type) []*linkv1.ListFailure
 		})
 	}
 	wg.Wait()
-	failures = append(failures, slices.Concat(results...)...)
+	failures = append(failures, c.mergeOmittedNamespaces(slices.Concat(results...))...)
 	return failures[:min(len(failures), maxRelistFailures)]
+}
+
+// mergeOmittedNamespaces replaces the failures in each namespace in which every kind is forbidden with one failure for
+// that namespace. The fix for a single kind would also stop caching the kind in the namespaces that work.
+func (c *Cluster) mergeOmittedNamespaces(failures []*linkv1.ListFailure) []*linkv1.ListFailure {
+	c.infoCollector.mu.Lock()
+	reported := c.infoCollector.listFailures.reportedFailures()
+	c.infoCollector.mu.Unlock()
+	for _, omitted := range reported {
+		isCovered := func(f *linkv1.ListFailure) bool { return f.GetNamespace() == omitted.namespace }
+		if omitted.cause == causeNamespaceOmitted && slices.ContainsFunc(failures, isCovered) {
+			failures = append(slices.DeleteFunc(failures, isCovered), omitted.toProto())
+		}
+	}
+	return failures
 }
 
 // rediscoverForRelist reloads the cluster's kinds and namespaces, and returns a failure if discovery does not succeed.

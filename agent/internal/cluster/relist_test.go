@@ -82,3 +82,17 @@ func TestRelist_WaitsForOtherNamespacesIfOneFails(t *testing.T) {
 		})
 	}
 }
+
+func TestRelist_ReportsForbiddenNamespaceOnce(t *testing.T) {
+	f, proxy, _, deleted := newTwoNamespaceFixture(t)
+	proxy.rejectPaths(func(path string) bool { return strings.Contains(path, "/"+deleted+"/") }, http.StatusForbidden,
+		failureStatus(403, "Forbidden", "no role"))
+	f.run()
+	want := f.awaitFailures("/" + deleted).GetListFailures()[0].GetReason()
+	for _, kind := range []cats.Type{"", "configMap"} {
+		if failures := f.cluster.Relist(t.Context(), kind); len(failures) != 1 ||
+			failures[0].GetNamespace() != deleted || failures[0].GetReason() != want {
+			t.Errorf("kind %q: got the failures %v, want one with the reason %q", kind, failures, want)
+		}
+	}
+}

@@ -33,6 +33,7 @@ func TestGroupSet_AcceptsNewAndReleasedNames(t *testing.T) {
 func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
 	newGroupFixture(t).connect("shop-1")
 	expectOutput(t, "account show shops", cmdutil.ExitNotFound, `"shops" is a group, not an account`)
+	expectOutput(t, "account resync shops", cmdutil.ExitNotFound, `"shops" is a group, not an account`)
 	expectOutput(t, "kubectl empty -- get pods", cmdutil.ExitFailed, `group "empty" is unavailable`)
 	if out := expectOutput(t, "freeze shops --for 1h --reason test", 0); strings.Contains(out, "warning") {
 		t.Error("freezing a group prints a warning")

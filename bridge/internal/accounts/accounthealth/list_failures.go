@@ -1,6 +1,7 @@
 package accounthealth
 
 import (
+	"fmt"
 	"slices"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -49,4 +50,13 @@ func DescribeResources(kind, namespace string) string {
 		return kind
 	}
 	return kind + " in namespace " + namespace
+}
+
+// FormatNamespaceCount returns the number of an account's namespaces, or "N of M" if some cannot be listed.
+func FormatNamespaceCount(a *adminv1.Account) string {
+	all := int(a.GetNamespaces())
+	if failing := len(FailingNamespaces(a)); failing > 0 {
+		return fmt.Sprintf("%d of %d", max(all-failing, 0), all)
+	}
+	return fmt.Sprint(all)
 }

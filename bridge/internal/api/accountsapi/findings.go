@@ -114,8 +114,9 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 				"The agent's log and its /readyz endpoint show why it cannot connect. "+
 				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
 	}
+	listFaults, listWarnings := listFailureFindings(a)
 	switch problem := a.GetProblem(); {
-	case problem == "":
+	case problem == "", len(listFaults) > 0:
 	case isRejected:
 		add("refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
@@ -126,7 +127,7 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 	default:
 		add("problem", "fault", problem, suggestFix(problem))
 	}
-	list = append(list, listFailureFindings(a)...)
+	list = slices.Concat(list, listFaults, listWarnings)
 	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" &&
 		!slices.ContainsFunc(a.GetListFailures(), affectsAllResources) {
 		add("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
@@ -149,7 +150,10 @@ func suggestFix(problem string) string {
 	case has("the new configuration cannot be used", "what is new cannot be used"):
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
-	case strings.HasPrefix(problem, "cannot cache "):
+	case has("rolebinding may have been deleted"):
+		return "restore the namespace and its RoleBinding, or change the account's namespaces setting. " +
+			"The agent retries within a minute"
+	case strings.HasPrefix(problem, cannotCachePrefix):
 		return "apply the fix of each kind or namespace that cannot be listed or watched. The agent retries within a minute. " +
 			"Until then, Spinnaker shows outdated resources or none"
 	case has("unauthorized", "401", "must be logged in", "credentials"):

@@ -42,28 +42,59 @@ func excludeFailingKinds(a *adminv1.Account) {
 	}
 }
 
-// listFailureFindings returns a warning for each distinct reason among the list failures of an account. If a failure
-// degrades the account, the account's problem has a separate finding.
-func listFailureFindings(a *adminv1.Account) (list []*adminv1.Finding) {
+// cannotCachePrefix starts each part of an account's problem that summarizes a list failure.
+const cannotCachePrefix = "cannot cache "
+
+// listFailureFindings returns one finding for each distinct reason among the list failures of an account. If the
+// account's problem summarizes list failures, their findings are faults, which replace the finding for the problem.
+func listFailureFindings(a *adminv1.Account) (faults, warnings []*adminv1.Finding) {
 	var reasons []string
-	resources := map[string][]string{}
+	byReason := map[string][]*adminv1.ListFailure{}
 	for _, f := range a.GetListFailures() {
 		reason := f.GetReason()
 		if affectsAllResources(f) && strings.Contains(a.GetProblem(), strings.TrimSuffix(reason, "…")) {
 			continue
 		}
-		if resources[reason] == nil {
+		if byReason[reason] == nil {
 			reasons = append(reasons, reason)
 		}
-		resources[reason] = append(resources[reason], accounthealth.DescribeResources(f.GetKind(), f.GetNamespace()))
+		byReason[reason] = append(byReason[reason], f)
+	}
+	isSummarized := func(f *adminv1.ListFailure) bool {
+		return strings.HasPrefix(a.GetProblem(), cannotCachePrefix) &&
+			strings.Contains(a.GetProblem(), cannotCachePrefix+describeFailures(f)+": ")
 	}
 	for _, reason := range reasons {
 		cause, fix := reason, ""
 		if i := strings.LastIndex(reason, "; "); i >= 0 {
 			cause, fix = reason[:i], reason[i+len("; "):]
 		}
-		list = append(list, &adminv1.Finding{Check: "list-failure", Level: "warning", Fix: fix,
-			Text: "cannot list or watch " + strings.Join(resources[reason], ", ") + ": " + cause})
+		text := describeFailures(byReason[reason]...) + ": " + cause
+		if slices.ContainsFunc(byReason[reason], isSummarized) {
+			faults = append(faults, &adminv1.Finding{Check: "problem", Level: "fault", Fix: fix,
+				Text: cannotCachePrefix + text, Since: a.GetSince()})
+		} else {
+			warnings = append(warnings, &adminv1.Finding{Check: "list-failure", Level: "warning", Fix: fix,
+				Text: "cannot list or watch " + text})
+		}
 	}
-	return list
+	return faults, warnings
+}
+
+// describeFailures returns the resources that failures affect, such as "pod in namespace shop" or "namespaces a, b".
+func describeFailures(failures ...*adminv1.ListFailure) string {
+	var parts, namespaces []string
+	for _, f := range failures {
+		if f.GetKind() == "" && f.GetNamespace() != "" {
+			namespaces = append(namespaces, f.GetNamespace())
+		} else {
+			parts = append(parts, accounthealth.DescribeResources(f.GetKind(), f.GetNamespace()))
+		}
+	}
+	if len(namespaces) == 1 {
+		parts = append(parts, "namespace "+namespaces[0])
+	} else if len(namespaces) > 1 {
+		parts = append(parts, "namespaces "+strings.Join(namespaces, ", "))
+	}
+	return strings.Join(parts, ", ")
 }

@@ -37,12 +37,12 @@ func TestAccountFindings_GroupListFailuresByReason(t *testing.T) {
 			{Kind: "job", Reason: "the request timed out (a; b); check the load"},
 			{Kind: "pod", Namespace: "shop", Reason: forbidden}}}, "", false)
 	var got []string
-	for _, f := range findings[1:] {
+	for _, f := range findings {
 		got = append(got, f.GetLevel()+"|"+f.GetText()+"|"+f.GetFix())
 	}
-	want := []string{"warning|cannot list or watch ingress, pod in namespace shop: access is forbidden|grant the permission",
-		"warning|cannot list or watch job: the request timed out (a; b)|check the load"}
-	if !slices.Equal(got, want) || findings[0].GetLevel() != "fault" || strings.Contains(findings[0].GetFix(), "firewall") {
+	want := []string{"fault|cannot cache job: the request timed out (a; b)|check the load",
+		"warning|cannot list or watch ingress, pod in namespace shop: access is forbidden|grant the permission"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got the findings %v", findings)
 	}
 }
@@ -62,6 +62,22 @@ func TestFindings_NameCARotationForDisconnectedAgent(t *testing.T) {
 		findings := handler.findings(&adminv1.Account{Name: "a", State: "stale"}, false)
 		if len(findings) != 1 || strings.Contains(findings[0].GetFix(), "fairlead ca rollback") != rotating {
 			t.Errorf("rotating: %v: got %v", rotating, findings)
+		}
+	}
+}
+
+func TestAccountFindings_ReportForbiddenNamespacesOnceWithTheirFix(t *testing.T) {
+	const cause = "access is forbidden; the namespace or its RoleBinding may have been deleted"
+	const reason, merged = cause + "; restore the namespace", "cannot cache namespaces n2, n3: " + cause
+	for name, account := range map[string]*adminv1.Account{
+		"some namespaces": {Problem: "cannot cache namespace n2: " + cause + "; cannot cache namespace n3: " + cause,
+			ListFailures: []*adminv1.ListFailure{{Namespace: "n2", Reason: reason}, {Namespace: "n3", Reason: reason}}},
+		"all namespaces": {Problem: merged, ListFailures: []*adminv1.ListFailure{{Reason: merged}}},
+	} {
+		findings := accountFindings(account, "", false)
+		if len(findings) != 1 || findings[0].GetLevel() != "fault" || findings[0].GetText() != merged ||
+			!strings.HasPrefix(findings[0].GetFix(), "restore the namespace") {
+			t.Errorf("%s: got the findings %v", name, findings)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	output.PrintRow(w, "AGENT", a.GetAgent())
 	output.PrintRow(w, "BRIDGES", output.TruncateList(a.GetBridges()))
 	output.PrintRow(w, "KUBERNETES", a.GetServerVersion())
-	output.PrintRow(w, "NAMESPACES", formatNamespaceCount(a))
+	output.PrintRow(w, "NAMESPACES", accounthealth.FormatNamespaceCount(a))
 	if live, pending := a.GetKindsLive(), a.GetKindsPending(); len(live)+len(pending) == 0 &&
 		a.GetState() == "connected" {
 		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")

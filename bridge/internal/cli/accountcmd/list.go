@@ -125,22 +125,13 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 		kinds = fmt.Sprintf("%d failing", len(failing))
 	}
 	cells := []string{a.GetName(), accounthealth.ForAccount(a).String(), accounthealth.ConnectionStatus(a),
-		a.GetAgent(), lastSeen, a.GetServerVersion(), formatNamespaceCount(a), kinds}
+		a.GetAgent(), lastSeen, a.GetServerVersion(), accounthealth.FormatNamespaceCount(a), kinds}
 	if wide {
 		cells = append(cells, output.FormatAgo(a.GetSince(), now), fmt.Sprint(a.GetEpoch()),
 			output.TruncateList(a.GetBridges()),
 			output.TruncateList(a.GetKindsPending()), labels.Set(a.GetLabels()).String())
 	}
 	return append(cells, unhealthyReason(a))
-}
-
-// formatNamespaceCount returns the number of an account's namespaces, or "N of M" if some cannot be listed.
-func formatNamespaceCount(a *adminv1.Account) string {
-	all := int(a.GetNamespaces())
-	if failing := len(accounthealth.FailingNamespaces(a)); failing > 0 {
-		return fmt.Sprintf("%d of %d", max(all-failing, 0), all)
-	}
-	return fmt.Sprint(all)
 }
 
 // unhealthyReason returns why an account is not healthy. It returns "" for a healthy account.

@@ -44,7 +44,7 @@ Agents and bridges also check the cache automatically every few minutes.`,
 			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ResyncAccount,
 				&adminv1.ResyncAccountRequest{Name: args[0], Kind: string(kind)})
 			if err != nil {
-				return err
+				return o.ExplainErrorIfGroup(c.Context(), args[0], err)
 			}
 			if err := o.Print(c.OutOrStdout(), response, func(w io.Writer) { printResync(w, response) }); err != nil {
 				return err
