@@ -54,7 +54,7 @@ func TestCARotation_CannotLockOutTheFleet(t *testing.T) {
 	must.NoError(t, env.Start(r.ctx, "agent", 0))
 
 	t.Log("A forced activation locks out one agent. The other agent gets a certificate from the new CA.")
-	r.await(true, "ca activate --force", next, "fairlead ca rollback")
+	r.await(true, "ca activate --force", next, "fairlead ca rollback", "locked out")
 	r.await(true, "token create --accounts late", next+","+previous)
 	r.restartBridges()
 	must.NoError(t, env.Stop(r.ctx, "agent", 1, false)) // Restart would also wait for the agent that is locked out.

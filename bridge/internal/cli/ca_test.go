@@ -66,3 +66,21 @@ func TestCAActivate_RequiresConsentOnAnOlderBridge(t *testing.T) {
 	expectOutput(t, command, cmdutil.ExitFailed, "too old to check its agents", "--allow-unverified")
 	expectOutput(t, command+" --allow-unverified", 0, "step=replace;", "cannot reconnect until you add it")
 }
+
+func TestCA_ForceListsTheClientsThatItLocksOut(t *testing.T) {
+	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{progress: &adminv1.RotationProgress{
+		Clients: []*adminv1.RotationProgress_Client{
+			{Name: "agent eu", Accounts: []string{"prod-eu"}, State: adminv1.RotationProgress_STATE_NOT_READY,
+				Reason: "does not have the pin"},
+			{Name: "agent us", State: adminv1.RotationProgress_STATE_READY},
+		}}})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	flags := " --force --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
+	for _, name := range []string{"activate", "rollback", "retire"} {
+		out := expectOutput(t, "ca "+name+flags, 0, "locked out", "agent eu prod-eu not ready does not have the pin")
+		if strings.Contains(out, "agent us") {
+			t.Errorf("fairlead ca %s lists a client that is ready:\n%s", name, out)
+		}
+	}
+}

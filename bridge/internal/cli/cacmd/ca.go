@@ -64,7 +64,12 @@ func (s stepCommand) newCommand(o *cmdutil.Options, name string) *cobra.Command 
 			if err != nil {
 				return err
 			}
-			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { s.show(w, response) })
+			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
+				s.show(w, response)
+				if request.GetForce() {
+					printForcedClients(w, response.GetProgress())
+				}
+			})
 		},
 	}
 	if s.step == "replace" || s.step == "finish" {

@@ -38,14 +38,31 @@ func printProgress(w io.Writer, progress *adminv1.RotationProgress, now time.Tim
 	}
 	output.PrintRow(w, "Next step", next)
 	all := progress.GetClients()
-	pending := slices.DeleteFunc(slices.Clone(all), func(c *adminv1.RotationProgress_Client) bool {
+	pending := pendingClients(progress)
+	output.PrintRow(w, "Ready", fmt.Sprintf("%d of %s", len(all)-len(pending), output.Pluralize(len(all), "client")))
+	if len(pending) > 0 {
+		fmt.Fprintln(w)
+		printClients(w, pending)
+	}
+}
+
+// printForcedClients prints the clients that were not ready for a step that ran with --force.
+func printForcedClients(w io.Writer, progress *adminv1.RotationProgress) {
+	if pending := pendingClients(progress); len(pending) > 0 {
+		fmt.Fprintln(w, "\nWarning: Clients that are not ready are locked out when they reconnect. "+
+			"Unverified clients may be locked out too.")
+		printClients(w, pending)
+	}
+}
+
+// pendingClients returns the clients that are not known to be ready.
+func pendingClients(progress *adminv1.RotationProgress) []*adminv1.RotationProgress_Client {
+	return slices.DeleteFunc(slices.Clone(progress.GetClients()), func(c *adminv1.RotationProgress_Client) bool {
 		return c.GetState() == adminv1.RotationProgress_STATE_READY
 	})
-	output.PrintRow(w, "Ready", fmt.Sprintf("%d of %s", len(all)-len(pending), output.Pluralize(len(all), "client")))
-	if len(pending) == 0 {
-		return
-	}
-	fmt.Fprintln(w)
+}
+
+func printClients(w io.Writer, pending []*adminv1.RotationProgress_Client) {
 	output.PrintRow(w, "CLIENT", "ACCOUNTS", "STATE", "REASON")
 	for _, c := range pending {
 		state := "unverified"

@@ -3110,8 +3110,8 @@ type ReplaceAuthorityResponse struct {
 	NextCertificate string `protobuf:"bytes,3,opt,name=next_certificate,json=nextCertificate,proto3" json:"next_certificate,omitempty"`
 	// The pins of previous CAs that are still trusted.
 	FormerPins []string `protobuf:"bytes,4,rep,name=former_pins,json=formerPins,proto3" json:"former_pins,omitempty"`
-	// The progress of the rotation. Set only if the request has no step. Older bridges, which do not check their clients,
-	// never set it.
+	// The progress of the rotation if the request has no step, or the state of the clients just before a forced step.
+	// Older bridges, which do not check their clients, never set it.
 	Progress *RotationProgress `protobuf:"bytes,5,opt,name=progress,proto3" json:"progress,omitempty"`
 	// The pin of the CA that "rollback" would activate. Empty if a rollback is not possible.
 	RollbackPin   string `protobuf:"bytes,6,opt,name=rollback_pin,json=rollbackPin,proto3" json:"rollback_pin,omitempty"`
