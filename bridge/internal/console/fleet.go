@@ -21,6 +21,8 @@ const (
 	sectionLoadTimeout = 4 * time.Second
 	// maxAccountCards is the maximum number of account cards on the home page.
 	maxAccountCards = 12
+	// maxRecentChanges limits the changes on the home page, which are selected from the newest maxAuditEntries entries.
+	maxRecentChanges, maxAuditEntries = 12, 200
 )
 
 // fleetPage is the template data for the home page.
@@ -129,9 +131,13 @@ func (c *Console) handleFleet(req *pageRequest) error {
 			return err
 		},
 		"changes": func(ctx context.Context) error {
-			r, err := c.api.ListAudit(ctx, connect.NewRequest(&adminv1.ListAuditRequest{Limit: 12, SinceSeconds: 3600}))
+			r, err := c.api.ListAudit(ctx,
+				connect.NewRequest(&adminv1.ListAuditRequest{Limit: maxAuditEntries, SinceSeconds: 3600}))
 			if err == nil {
-				f.AuditEntries = r.Msg.GetEntries()
+				changes := slices.DeleteFunc(r.Msg.GetEntries(), func(e *adminv1.AuditEntry) bool {
+					return e.GetAction() == "authority.show" // This action is audited, but changes nothing.
+				})
+				f.AuditEntries = changes[:min(len(changes), maxRecentChanges)]
 			}
 			return err
 		},

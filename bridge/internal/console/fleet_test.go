@@ -163,3 +163,18 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")
 	})
 }
+
+func TestFleet_ListsOnlyChangesWithTheirLabels(t *testing.T) {
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", nil, "prod")
+	f.Post("/fairlead.admin.v1.AdminService/ReplaceAuthority", `{"step":"rollback"}`)
+	f.Post("/fairlead.admin.v1.AdminService/RollBackRollout", `{"group":"shops"}`)
+	f.Post("/fairlead.admin.v1.AdminService/ReplaceAuthority", `{}`)
+	_, page := f.logIn(f.adminToken()).get("/console/")
+	for text, want := range map[string]bool{"Activate previous CA": true, "Roll back rollout": true,
+		"Show CAs": false} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("the page contains %q: got %t, want %t", text, !want, want)
+		}
+	}
+}

@@ -23,3 +23,20 @@ func TestAccountPage_ShowsListFailureAsText(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+func TestAccountPage_CountsOnlyCachedNamespaces(t *testing.T) {
+	f := newFixture(t)
+	agent := f.connectAgent("agent", "v0.1.0", nil, "prod")
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
+		Namespaces:   []string{"n1", "n2", "n3"},
+		ListFailures: []*linkv1.ListFailure{{Namespace: "n2", Reason: "denied; restore the RoleBinding"}}}}})
+	r := f.logIn(f.adminToken())
+	var page string
+	f.WaitFor("the page shows the failure", func() bool {
+		_, page = r.get("/console/accounts/prod")
+		return strings.Contains(page, "the RoleBinding")
+	})
+	if !strings.Contains(page, "<dt>Namespaces</dt><dd>2 of 3") {
+		t.Error("the page does not show that 2 of 3 namespaces are cached")
+	}
+}

@@ -45,6 +45,7 @@ var templateFuncs = template.FuncMap{
 	"healthTone":  healthColor,
 	"label":       stateLabel,
 	"labels":      labelPairs,
+	"namespaces":  accounthealth.FormatNamespaceCount,
 	"plainError":  stripStatusCode,
 	"podStatus":   podStatus,
 	"podTone":     podColor,
