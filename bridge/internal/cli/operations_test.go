@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
@@ -29,4 +30,19 @@ func TestOperations_RejectsUnknownOutcome(t *testing.T) {
 	useBridge(t, "test")
 	expectOutput(t, "operations --outcome faild", cmdutil.ExitUsage, `unknown outcome "faild"`, "failed")
 	expectOutput(t, "operations --outcome failed", 0, "OUTCOME")
+}
+
+func TestOperations_ExplainsAnEmptyResult(t *testing.T) {
+	(&fakeBridge{}).start(t)
+	for args, want := range map[string]string{
+		"operations":                          "No operations found.\n",
+		"operations --execution 01jd":         "full execution ID",
+		"operations --execution 01jd -o json": "",
+		"operations -o name":                  "",
+	} {
+		_, stderr, err := executeCLI(t, strings.Fields(args)...)
+		if err != nil || !strings.Contains(stderr, want) || (stderr == "") != (want == "") {
+			t.Errorf("fairlead %s: got the error %v and the standard error %q, want %q", args, err, stderr, want)
+		}
+	}
 }

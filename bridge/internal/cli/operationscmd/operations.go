@@ -168,6 +168,14 @@ func (n agentNamesByInstance) nameForOperation(op *adminv1.Operation) string {
 	return "instance " + instance + " (no longer connected)"
 }
 
+func printEmptyResultHint(w io.Writer, request *adminv1.ListOperationsRequest) {
+	fmt.Fprintln(w, "No operations found.")
+	if request.GetExecution() != "" {
+		fmt.Fprintln(w, "--execution needs the full execution ID, exactly as it appears in Deck's URL. "+
+			"A stage that was rejected for its annotations has no operations.")
+	}
+}
+
 func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListOperationsRequest) error {
 	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.ListOperations, request)
 	if err != nil {
@@ -185,6 +193,9 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 	}
 	ids := output.Names(response.GetOperations(), (*adminv1.Operation).GetId)
 	return o.PrintList(c.OutOrStdout(), response, ids, func(w io.Writer) {
+		if len(ids) == 0 {
+			printEmptyResultHint(c.ErrOrStderr(), request)
+		}
 		var agents agentNamesByInstance
 		if o.IsWide() {
 			agents = lookUpAgentNames(c.Context(), o)
