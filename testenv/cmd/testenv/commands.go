@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/faultnet"
@@ -58,8 +60,7 @@ func upCommand(dir *string) *cobra.Command {
 				return nil
 			}
 			_, _ = fmt.Fprintln(command.OutOrStdout(), "Press Ctrl-C to stop.")
-			<-command.Context().Done()
-			return env.Down(context.WithoutCancel(command.Context()))
+			return stopOnInterrupt(command.Context(), env)
 		},
 	}
 	flags := command.Flags()
@@ -89,6 +90,23 @@ func upCommand(dir *string) *cobra.Command {
 	flags.Lookup("vault").NoOptDefVal = "process"
 	flags.BoolVar(&foreground, "foreground", false, "run in the foreground and stop everything on Ctrl-C")
 	return command
+}
+
+// downPollInterval is how often "up --foreground" checks whether "down" has stopped its environment.
+const downPollInterval = 200 * time.Millisecond
+
+// stopOnInterrupt stops env when ctx is done. It returns earlier if "down", which removes env.json last, has run.
+func stopOnInterrupt(ctx context.Context, env *testenv.Env) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return env.Down(context.WithoutCancel(ctx))
+		case <-time.After(downPollInterval):
+			if _, err := os.Stat(filepath.Join(env.Dir(), "env.json")); errors.Is(err, os.ErrNotExist) {
+				return nil
+			}
+		}
+	}
 }
 
 // printEndpoints prints the addresses of the environment's components.

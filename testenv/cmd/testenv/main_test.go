@@ -60,6 +60,12 @@ func minimalUpArgs(dir string, extraArgs ...string) []string {
 // upAndSignal runs `testenv up` in dir, sends the signal when line appears in the output, and returns the exit code.
 func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, extraArgs ...string) int {
 	t.Helper()
+	return upAndStop(t, dir, line, func(p *os.Process) { _ = p.Signal(signal) }, extraArgs...)
+}
+
+// upAndStop runs `testenv up` in dir, calls stop when line appears in the output, and returns the exit code.
+func upAndStop(t *testing.T, dir, line string, stop func(*os.Process), extraArgs ...string) int {
+	t.Helper()
 	requireDependencies(t)
 	t.Cleanup(func() { _ = testenv.Down(context.Background(), dir) })
 	command := testenvCommand(t, minimalUpArgs(dir, extraArgs...)...)
@@ -76,7 +82,7 @@ func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, extraArg
 			t.Log(lines.Text())
 			if !found && strings.Contains(lines.Text(), line) {
 				found = true
-				_ = command.Process.Signal(signal)
+				stop(command.Process)
 			}
 		}
 		seen <- found
@@ -123,6 +129,19 @@ func TestForeground_InterruptStopsAllProcesses(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "env.json")); err == nil {
 		t.Error("env.json is still there")
+	}
+}
+
+func TestForeground_ExitsAfterDown(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "env")
+	if code := upAndStop(t, dir, "Press Ctrl-C to stop", func(up *os.Process) {
+		if err := testenv.Down(t.Context(), dir); err != nil {
+			t.Error(err)
+		}
+		timeout := time.AfterFunc(30*time.Second, func() { _ = up.Kill() })
+		t.Cleanup(func() { timeout.Stop() })
+	}, "--foreground"); code != 0 {
+		t.Errorf("exit code %d, want 0", code)
 	}
 }
 
