@@ -130,5 +130,9 @@ func decodeManifests(name string, content []byte) ([]plan.Object, error) {
 	if _, syntaxErr := textfile.ParseYAMLDocuments(name, content); syntaxErr != nil {
 		return nil, syntaxErr
 	}
+	if before, _, found := bytes.Cut(content, []byte("\u00A0")); found { // Only the second parser accepts these.
+		return nil, &textfile.Error{File: name, Line: 1 + bytes.Count(before, []byte("\n")),
+			Cause: "the line contains a no-break space; replace it with a regular space"}
+	}
 	return nil, fmt.Errorf("%s: %w", name, err)
 }

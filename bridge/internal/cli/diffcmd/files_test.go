@@ -25,6 +25,7 @@ func TestReadManifests_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 		"app/more/d.yml":   service("d"),
 		"empty/notes.txt":  "",
 		"tab.yml":          "kind: Secret\nstringData:\n\tpassword: hunter2\n",
+		"pasted.yml":       "kind: Service\napiVersion:\u00a0v1\nmetadata: {}\n",
 		"values.yml":       "replicas: 2\n",
 	} {
 		must.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
@@ -42,6 +43,7 @@ func TestReadManifests_ReadsFilesDirectoriesAndStandardInput(t *testing.T) {
 		{"empty", false, "no manifests found in empty; a directory must contain .yaml, .yml or .json files"},
 		{"absent.yml", false, "open absent.yml: no such file or directory"},
 		{"tab.yml", false, "tab.yml:3: invalid YAML: the line is indented with a tab; use spaces"},
+		{"pasted.yml", false, "pasted.yml:2: the line contains a no-break space; replace it with a regular space"},
 		{"values.yml", false, "values.yml: a manifest has no kind"},
 	} {
 		var got []string
