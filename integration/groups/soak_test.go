@@ -30,8 +30,8 @@ type soakFixture struct {
 	admin adminv1connect.AdminServiceClient
 }
 
-// TestSoak_WatchesCanary uses real API servers, controllers and agents. The pods are simulated, so the test sets their
-// status as a kubelet would.
+// TestSoak_WatchesCanary uses real agents and embedded API servers. The pods are simulated, so the test writes the
+// status that a crash would cause.
 func TestSoak_WatchesCanary(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, WithoutKubectl: true,
 		Cluster: testenv.EmbeddedCluster, Clusters: 2})
@@ -44,13 +44,17 @@ func TestSoak_WatchesCanary(t *testing.T) {
 		s.clusters, s.accounts = append(s.clusters, kube), append(s.accounts, env.Clusters[n].Account)
 		must.NoError(t, (&scenario.Application{Kube: kube, Namespace: s.Namespace}).EnsureNamespace(t.Context()))
 	}
-	t.Run("a pod that is briefly not ready fails the canary", func(t *testing.T) {
-		done := s.deployUntilSoaking(t, "flapping", "2m")
-		s.patchPodStatus(t, "flapping", func(corev1.Pod) string { return `{"conditions":[{"type":"Ready","status":"False"}]}` })
+	t.Run("a Deployment that is briefly unavailable fails the canary", func(t *testing.T) {
+		done := s.deployUntilSoaking(t, "flapping", "25s")
+		// The Deployment's controller corrects this status immediately, so only a watch can see it.
+		_, err := s.clusters[1].AppsV1().Deployments(s.Namespace).Patch(t.Context(), "flapping-web",
+			types.MergePatchType, []byte(`{"status":{"readyReplicas":0,"availableReplicas":0}}`), metav1.PatchOptions{},
+			"status")
+		must.NoError(t, err)
 		s.expectStopped(t, "flapping", done, "failed during the soak: deployment flapping-web: ")
 	})
 	t.Run("a restart of a pod that stays ready fails the canary", func(t *testing.T) {
-		done := s.deployUntilSoaking(t, "restarting", "2m")
+		done := s.deployUntilSoaking(t, "restarting", "25s")
 		s.patchPodStatus(t, "restarting", func(pod corev1.Pod) string {
 			status := pod.Status.ContainerStatuses[0]
 			status.RestartCount++
@@ -89,10 +93,13 @@ func (s *soakFixture) deployUntilSoaking(t *testing.T, app, soak string) <-chan 
 		Arguments: []string{"-n", s.Namespace, "apply", "-o", "json", "-f", "-"}, TimeoutMs: 600_000})
 	// The environment's client authenticates only unary calls.
 	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	stream, err := s.admin.Execute(ctx, request)
-	must.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
+		stream, err := s.admin.Execute(ctx, request) // This call returns only when the rollout has ended.
+		if err != nil {
+			done <- err
+			return
+		}
 		var stderr []byte
 		var failure error
 		for stream.Receive() {
@@ -111,7 +118,8 @@ func (s *soakFixture) deployUntilSoaking(t *testing.T, app, soak string) <-chan 
 			return err
 		}
 		for _, r := range response.Msg.GetRollouts() {
-			if waves := r.GetWaves(); len(waves) > 0 && waves[0].GetSoakLeftMs() < waves[0].GetSoakMs() {
+			if waves := r.GetWaves(); len(waves) > 0 && waves[0].GetSoakLeftMs() > 0 &&
+				waves[0].GetSoakLeftMs() < waves[0].GetSoakMs() {
 				return nil
 			}
 		}
