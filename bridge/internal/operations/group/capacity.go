@@ -36,8 +36,10 @@ const (
 	// to
 	// verify the earlier waves again.
 	applyQueueTimeout = 5 * time.Second
-	// maxConcurrentSaves limits the database connections that rollouts use for their journals.
-	maxConcurrentSaves = 6
+	// maxConcurrentSaves and maxConcurrentHeartbeats limit the database connections that rollouts use for their
+	// journals.
+	// Heartbeats have their own limit, so that large writes cannot delay the renewal of leases.
+	maxConcurrentSaves, maxConcurrentHeartbeats = 6, 4
 	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
 	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
 )
@@ -45,7 +47,7 @@ const (
 // capacity is the state that all groups of a bridge share to limit their load.
 type capacity struct {
 	operations, watches, rollbacks shareQueue
-	saveSlots                      chan struct{}
+	saveSlots, heartbeatSlots      chan struct{}
 	runningRollouts                atomic.Int64
 }
 
@@ -70,10 +72,11 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		return shareQueue{Queue: q, share: share}
 	}
 	return &capacity{
-		operations: newQueue("operations", operationShare, maxStartingOperations),
-		watches:    newQueue("watches", watchShare, 0),
-		rollbacks:  newQueue("rollbacks", rollbackShare, maxStartingOperations),
-		saveSlots:  make(chan struct{}, maxConcurrentSaves),
+		operations:     newQueue("operations", operationShare, maxStartingOperations),
+		watches:        newQueue("watches", watchShare, 0),
+		rollbacks:      newQueue("rollbacks", rollbackShare, maxStartingOperations),
+		saveSlots:      make(chan struct{}, maxConcurrentSaves),
+		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats),
 	}
 }
 

@@ -156,3 +156,30 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 		expectText(t, a.errorMessage(nil), "busy with other groups")
 	})
 }
+
+// hangingBreakerStore is a fake store whose failure count always times out.
+type hangingBreakerStore struct{ CircuitBreakerStore }
+
+func (hangingBreakerStore) CountFailingAccounts(ctx context.Context, _ time.Duration) (changed, failing int, _ error) {
+	<-ctx.Done()
+	return 0, 0, ctx.Err()
+}
+
+func TestRollout_SlowCircuitBreakerDelaysNoOtherRollout(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		g, start := w.groups(), time.Now()
+		g.Breaker.store = hangingBreakerStore{}
+		go g.Breaker.refreshOpenReason(t.Context())
+		synctest.Wait()
+		var rollouts []<-chan string
+		for i := range 2 * maxConcurrentSaves {
+			rollouts = append(rollouts, startOn(t, g, deploy(applyCommand(configMap(fmt.Sprint("a", i), "1")))))
+		}
+		for _, ended := range rollouts {
+			expectText(t, <-ended, "")
+		}
+		if elapsed := time.Since(start); elapsed >= breakerPollInterval/2 {
+			t.Errorf("the rollouts took %s, so they waited for the query", elapsed)
+		}
+	})
+}

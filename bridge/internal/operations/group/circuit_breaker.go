@@ -110,6 +110,9 @@ func (b *CircuitBreaker) Reset(ctx context.Context, actor string) error {
 // refresh reloads the failure counts if they are older than maxAge. If maxAge is not zero, the counts of a slow query
 // are kept for longer, because the query reads the recent history and is slowest when the bridge is busy.
 func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
+	if maxAge > 0 && len(b.refreshSlot) > 0 {
+		return // Keep the last counts during another refresh, because a rollout that waits for it could lose its lease.
+	}
 	ctx, cancel := context.WithTimeout(ctx, breakerPollInterval/2)
 	defer cancel()
 	select {
@@ -133,6 +136,10 @@ func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
 	if maxPercent > 0 {
 		var err error
 		if changed, failing, err = b.store.CountFailingAccounts(ctx, failureWindow); err != nil {
+			// Delay the next attempt too, so that a query that times out does not run continuously.
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.refreshedAt, b.queryDuration = time.Now(), time.Since(start)
 			return
 		}
 	}

@@ -39,10 +39,11 @@ type actionDriver struct {
 	writesInFlight int
 	suspended      bool
 
-	lastProgressLine string
-	lastProgressWave int
-	lastSoakWave     int
-	lastProgressAt   time.Time
+	lastProgressLine    string
+	lastProgressWave    int
+	lastSoakWave        int
+	lastProgressAt      time.Time
+	lastProgressCheckAt time.Time
 }
 
 // runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
@@ -200,9 +201,12 @@ func (d *actionDriver) reportProgress() {
 	// Report the start of a wave and the start of its soak immediately.
 	wave, soaking := d.machine.CurrentWave()
 	since := time.Since(d.lastProgressAt)
-	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) && since < minProgressInterval {
+	// Otherwise, build the line at most once per tick. That copies the state of every member.
+	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) &&
+		(since < minProgressInterval || time.Since(d.lastProgressCheckAt) < rollout.TickInterval) {
 		return
 	}
+	d.lastProgressCheckAt = time.Now()
 	state := d.machine.State()
 	if state.Outcome != rollout.Running {
 		return

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -20,9 +21,14 @@ import (
 func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
+	start, slots := time.Now(), e.groups.capacity.heartbeatSlots
+	if a.StateChanged {
+		slots = e.groups.capacity.saveSlots
+	}
+	releaseSlot := sync.OnceFunc(func() { <-slots })
 	select {
-	case e.groups.capacity.saveSlots <- struct{}{}:
-		defer func() { <-e.groups.capacity.saveSlots }()
+	case slots <- struct{}{}:
+		defer releaseSlot()
 	case <-ctx.Done():
 		return signals, fmt.Errorf("the database is busy with other rollouts: %w", ctx.Err())
 	}
@@ -43,8 +49,12 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 		}
 		e.olderRolloutsStopped = superseded == "" && signals.BlockingRolloutID == ""
 	}
+	// The machine counts the age of Orca's poll from the start of this action. Subtract the time since then, so that a
+	// slow database does not make the poll look older and pause the rollout.
+	elapsed := time.Since(start)
 	stored, err := e.groups.Journal.RolloutSignals(ctx, e.id)
-	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll
+	releaseSlot() // The circuit breaker's query can be slow, and must not delay the writes of other rollouts.
+	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll-elapsed
 	signals.StopReason = cmp.Or(stored.StopReason, superseded)
 	// Check for a freeze or an open circuit breaker only while some members still have to be changed or to soak.
 	if signals.StopReason == "" && a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0 {
