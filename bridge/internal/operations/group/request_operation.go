@@ -26,6 +26,7 @@ import (
 const (
 	deployVerb  = "deploy"
 	runJobVerb  = "run job"
+	enableVerb  = "enable"
 	disableVerb = "disable"
 	undoVerb    = "undo rollout"
 )

@@ -167,7 +167,7 @@ func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) 
 	case err != nil:
 		res.errorMessage += fmt.Sprintf("\nthe rollback has not finished (%s); a bridge will resume it; "+
 			`see "fairlead group status %s --rollout %s"`, err, group, e.id)
-	case report.State == rollback.Incomplete:
+	case !report.HasUndoneRollout():
 		res.errorMessage += fmt.Sprintf("\n%s\nto retry, run \"fairlead group rollback %s %s\"", report.Message(),
 			group, e.id)
 	default:

@@ -84,6 +84,11 @@ func (e *execution) prepareRollback(ctx context.Context, state rollout.State) er
 	return err
 }
 
+// hasRestoredDesiredState reports whether an earlier run of the rollback has already restored the desired state.
+func (r *rollbackRun) hasRestoredDesiredState() bool {
+	return r.existing != nil && r.existing.summary.Rollback.HasUndoneRollout()
+}
+
 // restoreDesiredState restores the desired state of the objects that no later rollout of the group has changed.
 func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
 	others, err := r.findOtherRollouts(ctx)
@@ -94,7 +99,7 @@ func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
 	for _, other := range others {
 		isLater := other.row.StartedAt > r.target.row.StartedAt || other.state.Outcome.Succeeded()
 		if other.row.Group == r.row.Group && other.row.Verb != syncVerb && other.state.StartedWaveCount > 0 &&
-			isLater && (other.rollback == nil || other.rollback.State != rollback.Complete) {
+			isLater && !other.rollback.HasUndoneRollout() {
 			changed := desiredStateKeys(other.detail.ClaimedObjects)
 			keys = slices.DeleteFunc(keys, func(key string) bool { return changed[key] })
 		}

@@ -176,6 +176,9 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 		r.newerChanges[[2]string{member, c.PlanKey}]); reason != "" {
 		return rollback.Decision{State: rollback.Changed, Reason: reason}, a
 	}
+	if reason := r.laterStages[member]; reason != "" && r.mayStopServing(c) {
+		return rollback.Decision{State: rollback.Changed, Reason: reason}, a
+	}
 	// The created objects and the labels of pods must match the objects that were not rolled back.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 		return o.State.IsProblem() && !o.Ref.HasKind("pod")
@@ -272,6 +275,13 @@ func (r memberRestorer) followUp(c rollback.Change, d rollback.Decision, a membe
 func (r memberRestorer) checkDependents(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	memberResult) {
 	success := successResult(r.result.Name)
+	// A custom resource that stays may use the created objects in a way that only its operator knows.
+	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
+		return o.State == rollback.Kept && !o.Ref.IsNativeKind()
+	}); i >= 0 && c.IsCreation() && c.IsUsedByPods() {
+		return rollback.Decision{State: rollback.Kept, Reason: r.result.Objects[i].Ref.String() + " may use it"},
+			success
+	}
 	for _, kind := range c.DependentKinds() {
 		others, a := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: kind, Namespace: live.Ref().Namespace}, "")
 		// Ignore a kind that the account cannot list, unless its objects could hold data.

@@ -62,7 +62,8 @@ func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
 	superseded, own := map[string]string{}, r.target.detail.ClaimedObjects
 	for _, other := range others {
 		// A running rollout without a recent heartbeat counts too, because it can be resumed without another check.
-		running := other.row.State == string(rollout.Running)
+		// That does not apply once it has a stop request.
+		running := other.row.State == string(rollout.Running) && (other.isRunning() || other.row.StopReason == "")
 		conflicts := running && plan.ClaimsConflict(own, other.detail.ClaimedObjects)
 		// A later scale does not replace a deploy. The comparison with the live object preserves its replicas.
 		isNewer := other.row.StartedAt > r.target.row.StartedAt &&
@@ -87,6 +88,9 @@ func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
 			m.State = rollback.MemberNotRestored
 		}
 	})
+	if r.laterStages, err = r.findLaterStages(ctx); err != nil {
+		return err
+	}
 	return r.keepReplacementVersions(ctx)
 }
 
@@ -118,8 +122,8 @@ func (r *rollbackRun) keepReplacementVersions(ctx context.Context) error {
 		return err
 	}
 	for _, row := range rows {
-		if row.StartedAt <= r.target.row.StartedAt || row.StartedWaveCount == 0 || row.Verb == store.RollbackVerb ||
-			row.Verb == deployVerb {
+		if row.StartedAt <= r.target.row.StartedAt || row.Verb == deployVerb ||
+			row.StartedWaveCount == 0 && row.State != string(rollout.Running) {
 			continue
 		}
 		for _, key := range versions {

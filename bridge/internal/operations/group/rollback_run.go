@@ -49,6 +49,8 @@ type rollbackRun struct {
 	interrupted map[string]bool
 	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
 	newerChanges map[[2]string]string
+	// laterStages maps a member to the reason why a later stage of the pipeline may depend on the target.
+	laterStages map[string]string
 	// writeCtx is the context of writes. It outlives a stop, because canceling a write would make its result unknown.
 	writeCtx context.Context
 
@@ -193,8 +195,9 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 	if r.DryRun {
 		r.writeCtx = ctx
 		r.restoreMembers(ctx)
+		err := r.reportEarlierFailures(ctx)
 		r.report.Finish()
-		return &r.report, ctx.Err()
+		return &r.report, cmp.Or(err, ctx.Err())
 	}
 	if err := r.acquireRow(ctx); err != nil {
 		return nil, err
@@ -382,7 +385,7 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
 	})
-	if r.report.CountMembers(rollback.MemberNotRestored) == 0 {
+	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
 		// Save first, so that a newer rollout keeps waiting until the desired state is restored.
 		if _, err := r.save(ctx); err != nil {
 			return nil, err
@@ -390,6 +393,9 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 		if err := r.restoreDesiredState(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if err := r.reportEarlierFailures(ctx); err != nil {
+		return nil, err
 	}
 	r.report.Finish()
 	r.isSaved = false

@@ -47,6 +47,11 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 		if superseded, signals.BlockingRolloutID, err = e.checkConcurrentRollouts(ctx, a.State); err != nil {
 			return signals, err
 		}
+		if superseded == "" {
+			if superseded, err = e.checkEarlierStages(ctx); err != nil {
+				return signals, err
+			}
+		}
 		e.olderRolloutsStopped = superseded == "" && signals.BlockingRolloutID == ""
 	}
 	// The machine counts the age of Orca's poll from the start of this action. Subtract the time since then, so that a

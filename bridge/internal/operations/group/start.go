@@ -285,7 +285,7 @@ func (e *execution) machineConfig() rollout.Config {
 		MaxFailures:   max(0, e.spec.MaximumFailures-e.earlierStages.failedMemberCount),
 		MaxConcurrent: maxConcurrentMembers, HealthTimeout: e.spec.Settle,
 		LastWaveHealthTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), ReplanEachWave: e.replanEachWave,
-		PlannedWave: e.plannedWave,
+		PlannedWave: e.plannedWave, AutoRollback: e.rollsBackAutomatically(),
 	}
 	if e.skipLastWaveHealthCheck {
 		c.LastWaveHealthTimeout = 0

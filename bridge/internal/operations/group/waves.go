@@ -52,9 +52,10 @@ type wavePlanner struct {
 func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
 	all, _ := e.groups.Accounts.List()
 	assignment, err := assignWaves(e.spec, membersOf(e.spec, all))
-	planner := wavePlanner{assignment: assignment, isUndo: e.hasStep(func(_ string, step plan.Step) bool {
-		return step.Op.GetRolloutUndo() != nil
-	})}
+	planner := wavePlanner{assignment: assignment, isUndo: e.isUndo()}
+	if planner.isUndo { // Rolling back an undo would reinstall the version that it removes.
+		e.detail.AutoRollback = false
+	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		planner.timeout = time.Until(deadline)
 	}
@@ -72,6 +73,11 @@ func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *r
 		m.Stop(err.Error())
 	}
 	return m
+}
+
+// isUndo reports whether the rollout restores an earlier revision.
+func (e *execution) isUndo() bool {
+	return e.hasStep(func(_ string, step plan.Step) bool { return step.Op.GetRolloutUndo() != nil })
 }
 
 // hasStep reports whether the plan of any member has a step that matches.

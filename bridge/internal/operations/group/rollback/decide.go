@@ -128,8 +128,9 @@ type Decision struct {
 }
 
 const (
-	reasonChanged = "it was changed after the rollout"
-	reasonJob     = "a Job's effects cannot be undone"
+	reasonChanged    = "it was changed after the rollout"
+	reasonFinalizers = "its finalizers may delete data"
+	reasonJob        = "a Job's effects cannot be undone"
 )
 
 // Decide returns what to do with an object, given its live state, which is nil if it does not exist. interrupted is
@@ -180,6 +181,8 @@ func (c Change) decideCreated(live plan.Object) Decision {
 		return Decision{State: Changed, Reason: reasonChanged}
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Kept, Reason: "removing it would delete its volume claims"}
+	case c.hasOperatorFinalizers(live):
+		return Decision{State: Kept, Reason: reasonFinalizers}
 	}
 	return Decision{Action: Remove, State: Removed}
 }
@@ -213,6 +216,8 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 		return Decision{State: Changed, Reason: reasonChanged}
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Failed, Reason: "recreating it would delete its volume claims"}
+	case c.hasOperatorFinalizers(live):
+		return Decision{State: Failed, Reason: reasonFinalizers}
 	}
 	return c.decideCreation(Recreate)
 }
@@ -253,6 +258,14 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 func holdsData(ref plan.Ref) bool {
 	return ref.HasKind("namespace", "persistentVolumeClaim", "persistentVolume", "customResourceDefinition") ||
 		strings.HasPrefix(strings.ToLower(ref.Kind), "volumesnapshot")
+}
+
+// hasOperatorFinalizers reports whether a live object is a custom resource with finalizers. Its operator may then
+// delete
+// an external resource with the object, such as a database or a topic.
+func (c Change) hasOperatorFinalizers(live plan.Object) bool {
+	finalizers, _ := live.NestedObject("metadata")["finalizers"].([]any)
+	return !c.Ref.IsNativeKind() && len(finalizers) > 0
 }
 
 // deletesClaims reports whether a StatefulSet deletes its volume claims on an event, "whenDeleted" or "whenScaled".

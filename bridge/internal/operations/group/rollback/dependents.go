@@ -12,10 +12,13 @@ import (
 
 // This file has the decisions that depend on other objects in the namespace.
 
+// IsUsedByPods reports whether the object is of a kind that pods need in order to start.
+func (c Change) IsUsedByPods() bool { return c.Ref.HasKind("configMap", "secret", "serviceAccount") }
+
 // DependentKinds returns the kinds that must be listed in the object's namespace before the object is deleted.
 func (c Change) DependentKinds() []string {
 	switch {
-	case c.Ref.HasKind("configMap", "secret", "serviceAccount") && c.IsCreation():
+	case c.IsUsedByPods() && c.IsCreation():
 		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job"}
 	case c.Ref.HasKind("statefulSet") || !c.Ref.IsNativeKind():
 		return []string{"persistentVolumeClaim", "statefulSet"}

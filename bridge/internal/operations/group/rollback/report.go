@@ -67,11 +67,14 @@ type MemberResult struct {
 	// Reason is why the member is unhealthy, or why the rollback could not continue in the member.
 	Reason  string         `json:"reason,omitempty"`
 	Objects []ObjectResult `json:"objects,omitempty"`
+	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
+	// previous state is the change of an earlier failed rollout.
+	HasEarlierFailure bool `json:"earlierFailure,omitempty"`
 }
 
 // IsRestored reports whether the member has its previous state, whether or not it is healthy.
 func (m MemberResult) IsRestored() bool {
-	return m.State == MemberRestored || m.State == MemberUnhealthy
+	return m.State == MemberRestored || m.State == MemberUnhealthy || m.HasEarlierFailure
 }
 
 // Report is the progress or the result of the rollback of one rollout.
@@ -89,6 +92,34 @@ func (r *Report) HasRestored(member string) bool {
 	return r != nil && slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		return m.Name == member && m.IsRestored()
 	})
+}
+
+// RestoredMembers returns the set of members that have their previous state. The report may be nil.
+func (r *Report) RestoredMembers() map[string]bool {
+	restored := map[string]bool{}
+	for i := 0; r != nil && i < len(r.Members); i++ {
+		if m := &r.Members[i]; m.IsRestored() {
+			restored[m.Name] = true
+		}
+	}
+	return restored
+}
+
+// HasUndoneRollout reports whether the rollback has ended, and every member has its previous state. The report may be
+// nil.
+func (r *Report) HasUndoneRollout() bool {
+	return r != nil && (r.State == Complete || r.State == Incomplete) &&
+		!slices.ContainsFunc(r.Members, func(m MemberResult) bool { return !m.IsRestored() })
+}
+
+// MayHaveChangedMembers reports false if the rollback has ended and has certainly left every member as it was. The
+// report may be nil.
+func (r *Report) MayHaveChangedMembers() bool {
+	return r != nil && (r.State != Incomplete || slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		return m.IsRestored() || m.Reason != "" || slices.ContainsFunc(m.Objects, func(o ObjectResult) bool {
+			return o.State != Changed && o.State != Kept
+		})
+	}))
 }
 
 // CountMembers returns the number of members that are in any of the states.

@@ -68,7 +68,12 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 	// Do not retry the save of a rejected rollout. It changed nothing, so its caller need not wait for the database.
 	gaveUp := j.isUnavailable(now) || m.state.Outcome == Rejected && j.lastError != ""
 	if m.state.Outcome != Running && (j.savedVersion == j.version || gaveUp) {
-		if j.savedVersion != j.version && m.state.Outcome == Partial {
+		switch {
+		case j.savedVersion == j.version:
+		case m.state.Outcome == Complete && m.cfg.AutoRollback:
+			// Report a failure, because the rollout will be rolled back as abandoned once the database is available.
+			m.state.Outcome, m.state.Reason = Stopped, "the success of the rollout cannot be recorded: "+j.lastError
+		case m.state.Outcome == Partial:
 			// Turn the partial success into a failure. Without the saved state, later pipeline stages could not exclude
 			// the failed members.
 			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError

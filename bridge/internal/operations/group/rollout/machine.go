@@ -18,6 +18,8 @@ type Config struct {
 	// clusters. PlannedWave is the Replan.Wave for which the current plans were made.
 	ReplanEachWave bool
 	PlannedWave    int
+	// AutoRollback is true if the rollout is rolled back unless the journal records its success.
+	AutoRollback bool
 }
 
 // Machine is the state machine of one rollout. Each owner of the rollout creates its own Machine. It is not safe for
