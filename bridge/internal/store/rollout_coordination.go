@@ -38,6 +38,19 @@ func putRolloutTargets(ctx context.Context, tx *sql.Tx, id string, objects []str
 // and the primary key of fairlead_group_target.
 func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 	window time.Duration) ([]Rollout, error) {
+	return s.queryConcurrentRollouts(ctx, objects, window, "")
+}
+
+// ConcurrentRolloutsPage is like ConcurrentRollouts, but omits rollbacks. It returns at most limit rollouts whose ID is
+// greater than afterID, ordered by ID.
+func (s *Store) ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
+	limit int) ([]Rollout, error) {
+	return s.queryConcurrentRollouts(ctx, objects, window, ` AND verb <> ? AND id > ? ORDER BY id LIMIT ?`, RollbackVerb,
+		afterID, limit)
+}
+
+func (s *Store) queryConcurrentRollouts(ctx context.Context, objects []string, window time.Duration, suffix string,
+	suffixArgs ...any) ([]Rollout, error) {
 	if len(objects) == 0 {
 		return nil, nil
 	}
@@ -48,7 +61,8 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 	return s.queryRollouts(ctx, selectDetailBlob, statement{text: `WHERE (state = 'running'
  OR state = 'interrupted' AND stop_reason = ''
  OR state IN ('complete', 'partial', 'stopped') AND seen >= ` + nowExpression + ` - ?)
- AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects)), args...)
+ AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects))+suffix,
+		append(args, suffixArgs...)...)
 }
 
 // RolloutsOfObject returns up to limit rollouts that changed one object, newest first. If group is "", it searches all

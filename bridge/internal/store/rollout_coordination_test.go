@@ -90,6 +90,17 @@ func testConcurrentRollouts(t *testing.T, d *storetest.DB) {
 	if string(list[0].EncryptedDetail) != "detail" || list[0].EncryptedCommand != nil {
 		t.Errorf("got %+v, want the detail and no command", list[0])
 	}
+	var paged []string
+	for afterID := ""; len(paged) <= len(list); {
+		page := rolloutIDs(t)(s.ConcurrentRolloutsPage(ctx, []string{"a", "b", "d"}, time.Hour, afterID, 1))
+		if len(page) != 1 {
+			break
+		}
+		paged, afterID = append(paged, page[0]), page[0]
+	}
+	if want := slices.Sorted(slices.Values(rolloutIDs(t)(list, nil))); !slices.Equal(paged, want) {
+		t.Errorf("the pages have %v, want %v", paged, want)
+	}
 	if got := rolloutIDs(t)(s.ConcurrentRollouts(ctx, nil, time.Hour)); len(got) > 0 {
 		t.Errorf("got %v for no objects", got)
 	}

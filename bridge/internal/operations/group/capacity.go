@@ -48,6 +48,7 @@ const (
 type capacity struct {
 	operations, watches, rollbacks shareQueue
 	saveSlots, heartbeatSlots      chan struct{}
+	largeListSlots                 chan struct{}
 	runningRollouts                atomic.Int64
 }
 
@@ -76,6 +77,7 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		watches:        newQueue("watches", watchShare, 0),
 		rollbacks:      newQueue("rollbacks", rollbackShare, maxStartingOperations),
 		saveSlots:      make(chan struct{}, maxConcurrentSaves),
+		largeListSlots: make(chan struct{}, maxLargeLists),
 		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats),
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -59,6 +60,16 @@ func (b *fakeBridge) OrphanedRollbacks(ctx context.Context, timeout time.Duratio
 
 func (b *fakeBridge) RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error) {
 	return b.rows(ctx, "ByID", func(r *journalRow) bool { return slices.Contains(ids, r.ID) })
+}
+
+func (b *fakeBridge) ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
+	limit int) ([]store.Rollout, error) {
+	list, err := b.ConcurrentRollouts(ctx, objects, window)
+	list = slices.DeleteFunc(list, func(r store.Rollout) bool {
+		return r.ID <= afterID || r.Verb == store.RollbackVerb
+	})
+	slices.SortFunc(list, func(a, b store.Rollout) int { return cmp.Compare(a.ID, b.ID) })
+	return list[:min(limit, len(list))], err
 }
 
 func (b *fakeBridge) ReopenRollback(ctx context.Context, c store.Rollout, previousOwner string) (bool, error) {

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -15,6 +16,8 @@ const (
 	// abandonedRolloutTimeout is how long a running rollout may go without a heartbeat from its owner before it is
 	// marked as interrupted.
 	abandonedRolloutTimeout = 5 * time.Minute
+	// planningTimeout applies instead while the plugin may be computing the plans of the next wave.
+	planningTimeout = 30 * time.Minute
 	// journalTTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
 	journalTTL = 7 * 24 * time.Hour
 	// cleanupInterval is how often the journal is cleaned up. maxCleanupRows limits the rows that one statement
@@ -73,6 +76,20 @@ func (g *Groups) RunCleanup(ctx context.Context) error {
 	}
 }
 
+// mayBePlanning reports whether a rollout may lack a heartbeat only because no bridge runs it while the plugin computes
+// plans. Such a rollout is between two batches of members, and Orca still polls its task.
+func (g *Groups) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
+	var summary rolloutSummary
+	if row.HeartbeatAge > planningTimeout || row.StopReason != "" ||
+		json.Unmarshal([]byte(row.Plan), &summary) != nil ||
+		summary.State == nil || summary.State.CountMembers(rollout.Pending) == 0 ||
+		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) > 0 {
+		return false, nil
+	}
+	signals, err := g.Journal.RolloutSignals(ctx, row.ID)
+	return signals.TaskWasPolled && signals.TimeSinceLastPoll < cleanupInterval, err
+}
+
 func (g *Groups) cleanUpJournal(ctx context.Context) error {
 	abandoned, err := g.Journal.AbandonedRollouts(ctx, abandonedRolloutTimeout)
 	if err != nil {
@@ -80,6 +97,12 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 	}
 	for _, c := range abandoned {
 		if c.Verb == store.RollbackVerb { // RunRollbacks resumes it.
+			continue
+		}
+		switch planning, err := g.mayBePlanning(ctx, c); {
+		case err != nil:
+			return err
+		case planning:
 			continue
 		}
 		owned, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.BridgeName, stateInterrupted)

@@ -173,6 +173,11 @@ func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) 
 	default:
 		res.errorMessage += "\n" + report.Message()
 	}
+	if e.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
+		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the delete of a "+
+			`recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back whole stages`,
+			shell.Quote(e.spec.Name))
+	}
 	return res, nil
 }
 

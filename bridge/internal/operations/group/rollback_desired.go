@@ -75,7 +75,7 @@ func (e *execution) prepareRollback(ctx context.Context, state rollout.State) er
 	// Use a new writer for each attempt, so that the first row that was committed is kept.
 	row := store.PreviousState{RolloutID: e.id, Group: e.spec.Name, Writer: rand.Text(), RollbackPending: automatic}
 	if err = e.groups.previous.put(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
-		// A rollback then leaves the desired state as it is.
+		// A rollback then only marks the desired state as outdated.
 		err = e.groups.previous.put(ctx, row, previousDesiredState{})
 	}
 	e.mu.Lock()
@@ -89,30 +89,71 @@ func (r *rollbackRun) hasRestoredDesiredState() bool {
 	return r.existing != nil && r.existing.summary.Rollback.HasUndoneRollout()
 }
 
-// restoreDesiredState restores the desired state of the objects that no later rollout of the group has changed.
-func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
-	others, err := r.findOtherRollouts(ctx)
-	if err != nil {
-		return err
+// laterDesiredChanges describes how later rollouts have changed the desired state of the target's objects.
+type laterDesiredChanges struct {
+	// replaced and scaled are sets of keys. unknownReplicas has the scaled objects whose scale did not succeed.
+	replaced, scaled, unknownReplicas map[string]bool
+}
+
+func newLaterDesiredChanges() laterDesiredChanges {
+	return laterDesiredChanges{replaced: map[string]bool{}, scaled: map[string]bool{},
+		unknownReplicas: map[string]bool{}}
+}
+
+func (c laterDesiredChanges) addRollout(target, other *journalRecord) {
+	succeeded := other.state.Outcome.Succeeded()
+	if other.row.Group != target.row.Group || other.row.Verb == syncVerb || other.state.StartedWaveCount == 0 ||
+		other.row.StartedAt <= target.row.StartedAt && !succeeded || other.rollback.HasUndoneRollout() {
+		return
 	}
-	keys := slices.Clone(r.desired.Keys)
-	for _, other := range others {
-		isLater := other.row.StartedAt > r.target.row.StartedAt || other.state.Outcome.Succeeded()
-		if other.row.Group == r.row.Group && other.row.Verb != syncVerb && other.state.StartedWaveCount > 0 &&
-			isLater && !other.rollback.HasUndoneRollout() {
-			changed := desiredStateKeys(other.detail.ClaimedObjects)
-			keys = slices.DeleteFunc(keys, func(key string) bool { return changed[key] })
+	keys := desiredStateKeys(other.detail.ClaimedObjects)
+	if !isScaleVerb(other.row.Verb) || isScaleVerb(target.row.Verb) {
+		maps.Copy(c.replaced, keys)
+		return
+	}
+	if maps.Copy(c.scaled, keys); !succeeded || !other.detail.ObjectWasUpToDate {
+		maps.Copy(c.unknownReplicas, keys)
+	}
+}
+
+// markDesiredStateOutdated runs before the first write. If the rollback does not complete, a sync then does not deploy
+// the target's manifests again.
+func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
+	if !r.target.detail.ObjectsMarkedOutdated || r.hasRestoredDesiredState() ||
+		r.report.CountMembers(rollback.MemberPending) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	for _, key := range slices.Sorted(maps.Keys(desiredStateKeys(r.target.detail.ClaimedObjects))) {
+		if r.laterDesired.replaced[key] {
+			continue
 		}
-	}
-	for _, key := range keys {
-		if err := r.restoreDesiredObject(ctx, key); err != nil {
+		if err := r.groups.DesiredState.MarkGroupObjectStale(ctx, r.row.Group, key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string) error {
+// restoreDesiredState restores the desired state of the objects that no later rollout of the group has replaced.
+func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
+	later := newLaterDesiredChanges()
+	if err := r.forEachOtherRollout(ctx, func(other *journalRecord) { later.addRollout(r.target, other) }); err != nil {
+		return err
+	}
+	for _, key := range r.desired.Keys {
+		if later.replaced[key] {
+			continue
+		}
+		if err := r.restoreDesiredObject(ctx, key, later); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, later laterDesiredChanges) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	i := slices.IndexFunc(r.desired.Objects, func(o previousDesiredObject) bool { return o.Key == key })
@@ -120,6 +161,17 @@ func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string) erro
 		return r.groups.DesiredState.DeleteGroupObject(ctx, r.row.Group, key)
 	}
 	o := r.desired.Objects[i]
+	if later.scaled[key] { // The members keep the replicas of the later scale.
+		current, err := r.groups.Rollbacks.FindGroupObjects(ctx, r.row.Group, []string{key})
+		if err != nil {
+			return err
+		}
+		if len(current) == 0 || later.unknownReplicas[key] {
+			o.UntrackedChangeCount++
+		} else {
+			o.Replicas = current[0].Replicas
+		}
+	}
 	ciphertext, err := r.groups.Encrypter.Encrypt(desiredStateEncryptionContext(r.row.Group, key), o.Manifest)
 	if err != nil {
 		return err

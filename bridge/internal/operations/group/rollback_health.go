@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -19,6 +20,7 @@ const unblockTimeout = 30 * time.Second
 // awaitHealthy returns why a restored workload is not healthy once timeout has passed since startedAt, or "".
 func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Change, startedAt time.Time,
 	timeout time.Duration) string {
+	ctx = call.WithRepeatedRead(ctx) // The history already has the read before the restore.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*retryInterval)
 	for deadline := time.Now().Add(remaining); ctx.Err() == nil; {
@@ -72,11 +74,9 @@ func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chang
 	pods, _ := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
 		rollback.PodSelector(set))
 	for _, pod := range c.BlockingPods(set, pods) {
-		if r.accessProblem(ctx, c) != "" || r.awaitLease(ctx) != nil {
-			return
-		}
-		if a := r.write(rollback.DeleteOperation(pod, false), false); a.ok() &&
-			r.stateOf(pod.Ref()) == rollback.Unchanged {
+		if a := r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
+			return r.sendWrite(ctx, rollback.DeleteOperation(pod, false), false)
+		}); a.ok() && r.stateOf(pod.Ref()) == rollback.Unchanged {
 			r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: pod.Ref(), State: rollback.Removed,
 				Reason: "it was not ready and blocked its StatefulSet"})
 		}

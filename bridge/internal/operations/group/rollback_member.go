@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,8 +19,6 @@ const (
 	// maxRestoreAttempts limits how often an object is read and written again because it changed in between. The status
 	// of a failing workload changes often.
 	maxRestoreAttempts = 10
-	// restoreTimeout limits one write, including the wait for the deletion of an object that is recreated.
-	restoreTimeout = 3 * time.Minute
 )
 
 // memberRestorer restores one member, and records what it did in result.
@@ -29,10 +26,12 @@ type memberRestorer struct {
 	*rollbackRun
 
 	result *rollback.MemberResult
+	// keepsAllObjects is true if a workload that is not rolled back needs the configuration of the rollout.
+	keepsAllObjects bool
 }
 
 func (r *rollbackRun) newRestorer(m *rollback.MemberResult) memberRestorer {
-	return memberRestorer{r, m}
+	return memberRestorer{rollbackRun: r, result: m}
 }
 
 // fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
@@ -64,11 +63,38 @@ func (r memberRestorer) changes(ctx context.Context) []rollback.Change {
 
 // restoreExisting restores the objects that existed before the rollout.
 func (r memberRestorer) restoreExisting(ctx context.Context) {
-	for _, c := range r.changes(ctx) {
+	changes := r.changes(ctx)
+	r.keepsAllObjects = r.recordWorkloadWithNewerChange(ctx, changes)
+	for _, c := range changes {
 		if !c.IsCreation() && r.isActive(ctx) {
 			r.restoreObject(ctx, c)
 		}
 	}
+}
+
+// recordWorkloadWithNewerChange records the result of a workload that cannot be rolled back, and reports whether there
+// is one. It looks only if the rollout has changed configuration in place, which is restored before the workloads.
+// Their pods would otherwise get a combination that nobody has deployed.
+func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, changes []rollback.Change) bool {
+	if !slices.ContainsFunc(changes, func(c rollback.Change) bool { return c.IsUsedByPods() && !c.IsCreation() }) {
+		return false
+	}
+	for _, c := range changes {
+		if !c.RunsPods() || c.Intent.IsTrafficPatch || r.stateOf(c.Ref) != rollback.Unchanged ||
+			r.accessProblem(ctx, c) != "" {
+			continue
+		}
+		switch d, live, a := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
+		case !a.ok():
+			r.recordResult(ctx, c, d, a)
+			return true
+		case d.State == rollback.Changed && live != nil &&
+			(c.Ref.IsNativeKind() || live.NestedObject("spec", "template") != nil):
+			r.recordResult(ctx, c, d, a)
+			return true
+		}
+	}
+	return false
 }
 
 // complete waits for the restored workloads, and then removes the objects that the rollout created. The pods of the
@@ -117,14 +143,23 @@ func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	}
 	var d rollback.Decision
 	var a memberResult
-	for attempt := range maxRestoreAttempts {
-		d, a = r.tryRestore(ctx, c, r.interrupted[r.result.Name] || attempt > 0 && d.Action == rollback.Recreate)
-		// Decide again after a race, and after a lost result. The live object shows whether the write took effect.
-		lost := a.err == nil && a.outcome.GetState() != linkv1.Outcome_STATE_DONE
+	interrupted := r.interrupted[r.result.Name]
+	for range maxRestoreAttempts {
+		d, a = r.tryRestore(ctx, c, interrupted)
+		interrupted = interrupted || d.Action == rollback.Recreate
+		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
+		// write took effect.
+		lost := a.err == nil && a.outcome.GetState() != linkv1.Outcome_STATE_DONE ||
+			a.isDisconnected() && d.Action != rollback.NoAction
 		if a.ok() || !lost && !a.failedWith("Conflict") && !a.failedWith("AlreadyExists") || ctx.Err() != nil {
 			break
 		}
 	}
+	r.recordResult(ctx, c, d, a)
+}
+
+// recordResult adds the result of a decision about an object to the member's result.
+func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision, a memberResult) {
 	switch {
 	case a.isDisconnected():
 		r.fail(ctx, "the agent is not connected")
@@ -159,30 +194,37 @@ func (r memberRestorer) accessProblem(ctx context.Context, c rollback.Change) st
 	return ""
 }
 
-// tryRestore reads an object, decides what to do with it, and does that. It returns the decision and the first failure.
+// decideObject reads an object and decides what to do with it. It returns no action if the read fails.
+func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
+	live plan.Object, a memberResult) {
+	member := r.result.Name
+	if a = successResult(member); c.Ref.Name != "" {
+		if live, a = r.read(ctx, c); !a.ok() {
+			return d, nil, a
+		}
+	}
+	reason := cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}], r.newerChanges[[2]string{member, c.PlanKey}])
+	if reason == "" && r.mayStopServing(c) {
+		reason = r.laterStages[member]
+	}
+	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
+		d = rollback.Decision{State: rollback.Changed, Reason: reason}
+	}
+	return d, live, a
+}
+
+// tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
 func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
 	memberResult) {
-	var live plan.Object
-	a := successResult(r.result.Name)
-	if c.Ref.Name != "" {
-		live, a = r.read(ctx, c)
-	}
-	d := c.Decide(live, interrupted)
-	if !a.ok() || d.Action == rollback.NoAction {
+	d, live, a := r.decideObject(ctx, c, interrupted)
+	if d.Action == rollback.NoAction {
 		return d, a
 	}
-	member := r.result.Name
-	if reason := cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}],
-		r.newerChanges[[2]string{member, c.PlanKey}]); reason != "" {
-		return rollback.Decision{State: rollback.Changed, Reason: reason}, a
-	}
-	if reason := r.laterStages[member]; reason != "" && r.mayStopServing(c) {
-		return rollback.Decision{State: rollback.Changed, Reason: reason}, a
-	}
-	// The created objects and the labels of pods must match the objects that were not rolled back.
+	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
+	// always created.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 		return o.State.IsProblem() && !o.Ref.HasKind("pod")
-	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch) {
+	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
 		return rollback.Decision{State: rollback.Failed,
 			Reason: r.result.Objects[i].Ref.String() + " was not rolled back and may need it"}, a
 	}
@@ -191,38 +233,9 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 			return kept, a
 		}
 	}
-	if err := r.awaitLease(ctx); err != nil {
-		return d, memberResult{err: err}
-	}
-	switch d.Action {
-	case rollback.Remove:
-		return d, r.write(rollback.DeleteOperation(live, false), r.DryRun)
-	case rollback.Update:
-		op := c.UpdateOperation(live, d.Target)
-		if op == nil {
-			return d, a
-		}
-		if a = r.write(op, r.DryRun); op.GetPatch() != nil {
-			return d, a
-		}
-	case rollback.Recreate:
-		// Validate the previous object first, so that the member is not left without either object. The API server
-		// checks the name only after validation and admission.
-		if a = r.write(c.CreateOperation(), true); !a.ok() && !a.failedWith("AlreadyExists") &&
-			!c.Ref.HasKind("service") {
-			return d, a
-		}
-		if a = r.write(rollback.DeleteOperation(live, true), r.DryRun); !a.ok() || r.DryRun {
-			return d, a
-		}
-		fallthrough
-	default:
-		a = r.write(c.CreateOperation(), r.DryRun)
-	}
-	if !a.ok() || r.DryRun {
-		return d, a
-	}
-	return d, r.followUp(c, d, a)
+	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
+		return r.applyDecision(ctx, c, d, live)
+	})
 }
 
 // read returns the live object in the API version that the rollout stored.
@@ -234,71 +247,4 @@ func (r memberRestorer) read(ctx context.Context, c rollback.Change) (plan.Objec
 		return r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
 	}
 	return live, a
-}
-
-func (r memberRestorer) write(op *linkv1.Operation, dryRun bool) memberResult {
-	ctx, cancel := context.WithTimeout(r.writeCtx, restoreTimeout)
-	defer cancel()
-	if op.Caller = callerOf(ctx); dryRun {
-		op = plan.AsDryRun(op)
-	}
-	return retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
-		return r.groups.runOnMember(ctx, r.result.Name, op, !dryRun)
-	})
-}
-
-// followUp patches the fields that a create or a server-side apply could not restore. a is the result of that write.
-func (r memberRestorer) followUp(c rollback.Change, d rollback.Decision, a memberResult) memberResult {
-	written, err := a.decodeObject()
-	if err != nil {
-		return memberResult{err: err}
-	}
-	for current, attempt := written, 1; ; attempt++ {
-		target, ok := d.FollowUpTarget(written, current)
-		if !ok {
-			return memberResult{err: errors.New("it was changed during the rollback")}
-		}
-		op := c.PatchOperation(current, target)
-		if op == nil {
-			return successResult(r.result.Name)
-		}
-		if a = r.write(op, false); !a.failedWith("Conflict") || attempt == maxRestoreAttempts {
-			return a
-		}
-		if current, a = r.read(r.writeCtx, c); !a.ok() {
-			return a
-		}
-	}
-}
-
-// checkDependents returns a decision with a reason if other objects need a live object that would be deleted.
-func (r memberRestorer) checkDependents(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
-	memberResult) {
-	success := successResult(r.result.Name)
-	// A custom resource that stays may use the created objects in a way that only its operator knows.
-	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
-		return o.State == rollback.Kept && !o.Ref.IsNativeKind()
-	}); i >= 0 && c.IsCreation() && c.IsUsedByPods() {
-		return rollback.Decision{State: rollback.Kept, Reason: r.result.Objects[i].Ref.String() + " may use it"},
-			success
-	}
-	for _, kind := range c.DependentKinds() {
-		others, a := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: kind, Namespace: live.Ref().Namespace}, "")
-		// Ignore a kind that the account cannot list, unless its objects could hold data.
-		if !a.ok() && (!a.failedWith("Forbidden") || kind == "persistentVolumeClaim") {
-			return rollback.Decision{}, a
-		}
-		others = slices.DeleteFunc(others, func(o plan.Object) bool { // In a dry run, these still have the change.
-			return r.DryRun && slices.Contains([]rollback.ObjectState{rollback.Restored, rollback.Removed},
-				r.stateOf(o.Ref()))
-		})
-		switch reason := rollback.ReasonToKeep(live, others); {
-		case reason == "":
-		case c.IsCreation():
-			return rollback.Decision{State: rollback.Kept, Reason: reason}, success
-		default:
-			return rollback.Decision{State: rollback.Failed, Reason: reason}, success
-		}
-	}
-	return rollback.Decision{}, success
 }

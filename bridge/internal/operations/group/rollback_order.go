@@ -2,7 +2,7 @@ package group
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -18,49 +18,78 @@ import (
 // then reads those of other rollouts, as described in order.go. If it finds a rollout, it leaves that rollout's objects
 // alone. If a rollout finds the rollback, that rollout stops the rollback and waits.
 
-// findOtherRollouts returns the rollouts of the same objects that are running or have ended since the target started.
-func (r *rollbackRun) findOtherRollouts(ctx context.Context) (others []*journalRecord, err error) {
-	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
+// otherRolloutsPageSize limits the rollouts that a rollback holds in memory at the same time.
+const otherRolloutsPageSize = 25
+
+// forEachOtherRollout calls visit for the rollouts of the same objects that are running or have ended since the target
+// started. It skips the rollouts of other groups that share no member with the target.
+func (r *rollbackRun) forEachOtherRollout(ctx context.Context, visit func(*journalRecord)) error {
 	keys := maps.Clone(r.detail.ClaimedObjects)
 	maps.Copy(keys, r.target.detail.ClaimedObjects)
-	rows, err := r.groups.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(keys)),
-		r.target.row.Age+time.Since(r.startedAt))
+	for afterID := ""; ; {
+		others, lastID, err := r.loadOtherRollouts(ctx, slices.Sorted(maps.Keys(keys)), afterID)
+		if err != nil {
+			return err
+		}
+		for _, other := range others {
+			// Ignore a repetition of a successful target that changed nothing. It is not a separate change.
+			if !r.target.state.Outcome.Succeeded() || other.isUnfinished() || other.changedAnything() ||
+				!maps.Equal(other.detail.ClaimedObjects, r.target.detail.ClaimedObjects) {
+				visit(other)
+			}
+		}
+		if afterID = lastID; afterID == "" {
+			return nil
+		}
+	}
+}
+
+// loadOtherRollouts returns one page for forEachOtherRollout. lastID is empty after the last page.
+func (r *rollbackRun) loadOtherRollouts(ctx context.Context, keys []string, afterID string) (others []*journalRecord,
+	lastID string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := r.groups.Rollbacks.ConcurrentRolloutsPage(ctx, keys, r.target.row.Age+time.Since(r.startedAt), afterID,
+		otherRolloutsPageSize)
 	if err != nil {
-		return nil, err
+		return nil, "", err
+	}
+	if len(rows) == otherRolloutsPageSize {
+		lastID = rows[len(rows)-1].ID
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.ID == r.RolloutID || row.Verb == store.RollbackVerb
+		return row.ID == r.RolloutID || row.Group != r.row.Group && !r.mayShareMember(row)
 	})
 	rollbacks, err := r.groups.findRollbacks(ctx, rows)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	for _, row := range rows {
 		other, err := r.groups.decodeRecord(ctx, row)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
-		// Ignore a repetition of a successful target that changed nothing. It is not a separate change.
-		if !r.target.state.Outcome.Succeeded() || other.isUnfinished() || other.changedAnything() ||
-			!maps.Equal(other.detail.ClaimedObjects, r.target.detail.ClaimedObjects) {
-			other.rollback = rollbacks[row.ID]
-			others = append(others, other)
-		}
+		other.rollback, others = rollbacks[row.ID], append(others, other)
 	}
-	return others, nil
+	return others, lastID, nil
+}
+
+// mayShareMember reports whether another rollout may include a member that the target changed.
+func (r *rollbackRun) mayShareMember(row store.Rollout) bool {
+	var summary struct {
+		Waves [][]string `json:"waves"`
+	}
+	return json.Unmarshal([]byte(row.Plan), &summary) != nil ||
+		slices.ContainsFunc(slices.Concat(summary.Waves...), func(name string) bool { return r.isChanged[name] })
 }
 
 // yieldToOtherRollouts excludes the members in which a conflicting rollout is running, and sets newerChanges. The live
 // object does not show every newer change, because another rollout may have deployed the same content.
 func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
-	others, err := r.findOtherRollouts(ctx)
-	if err != nil {
-		return err
-	}
-	r.newerChanges = map[[2]string]string{}
+	r.newerChanges, r.laterDesired = map[[2]string]string{}, newLaterDesiredChanges()
 	superseded, own := map[string]string{}, r.target.detail.ClaimedObjects
-	for _, other := range others {
+	err := r.forEachOtherRollout(ctx, func(other *journalRecord) {
+		r.laterDesired.addRollout(r.target, other)
 		// A running rollout without a recent heartbeat counts too, because it can be resumed without another check.
 		// That does not apply once it has a stop request.
 		running := other.row.State == string(rollout.Running) && (other.isRunning() || other.row.StopReason == "")
@@ -68,10 +97,12 @@ func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
 		// A later scale does not replace a deploy. The comparison with the live object preserves its replicas.
 		isNewer := other.row.StartedAt > r.target.row.StartedAt &&
 			(!isScaleVerb(other.row.Verb) || isScaleVerb(r.target.row.Verb))
-		name := fmt.Sprintf("rollout %s (%s %s)", other.row.ID, other.row.Verb, other.row.Target)
+		name, restored := describeRollout(other.row), other.rollback.RestoredMembers()
 		for _, m := range other.state.Members {
-			succeeded := other.state.Outcome.Succeeded() && m.Changed && m.Phase != rollout.Failed &&
-				!other.rollback.HasRestored(m.Name)
+			if !r.isChanged[m.Name] {
+				continue
+			}
+			succeeded := other.state.Outcome.Succeeded() && m.Changed && m.Phase != rollout.Failed && !restored[m.Name]
 			if conflicts && m.Wave > 0 {
 				superseded[m.Name] = name + " is changing the same resources"
 			}
@@ -82,6 +113,9 @@ func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
 				}
 			}
 		}
+	})
+	if err != nil {
+		return err
 	}
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		if m.Reason = superseded[m.Name]; m.Reason != "" {
@@ -131,10 +165,10 @@ func (r *rollbackRun) keepReplacementVersions(ctx context.Context) error {
 				row.Target, " "+prefix) {
 				continue
 			}
-			for _, member := range r.target.changedMembers() {
-				if !rollbacks[row.ID].HasRestored(member) {
-					r.newerChanges[[2]string{member, key}] = fmt.Sprintf(
-						"roll back the later rollout %s (%s %s) first", row.ID, row.Verb, row.Target)
+			restored := rollbacks[row.ID].RestoredMembers()
+			for member := range r.isChanged {
+				if !restored[member] {
+					r.newerChanges[[2]string{member, key}] = "roll back the later " + describeRollout(row) + " first"
 				}
 			}
 		}

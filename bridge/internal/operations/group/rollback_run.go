@@ -45,6 +45,9 @@ type rollbackRun struct {
 	row              store.Rollout
 	detail           rolloutDetail
 	desired          previousDesiredState
+	laterDesired     laterDesiredChanges
+	// isChanged is the set of members that the target changed.
+	isChanged map[string]bool
 	// interrupted is the set of members in which an earlier attempt may have stopped between two writes.
 	interrupted map[string]bool
 	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
@@ -65,9 +68,9 @@ type rollbackRun struct {
 func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target,
 	existing *journalRecord) *rollbackRun {
 	r := &rollbackRun{rollbackRequest: req, groups: g, target: target, existing: existing, startedAt: time.Now(),
-		interrupted: map[string]bool{},
-		detail:      rolloutDetail{Caller: target.detail.Caller, ClaimedObjects: map[string]string{}},
-		report:      rollback.Report{RolloutID: target.row.ID, State: rollback.Running, IsAutomatic: !req.isManual}}
+		interrupted: map[string]bool{}, isChanged: map[string]bool{},
+		detail: rolloutDetail{Caller: target.detail.Caller, ClaimedObjects: map[string]string{}},
+		report: rollback.Report{RolloutID: target.row.ID, State: rollback.Running, IsAutomatic: !req.isManual}}
 	isTakeover := existing != nil && existing.isUnfinished()
 	switch {
 	case req.isManual:
@@ -89,6 +92,7 @@ func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target
 		}
 	}
 	for _, name := range target.changedMembers() {
+		r.isChanged[name] = true
 		m, attempted := earlier[name]
 		if !attempted || m.State == rollback.MemberPending || !isTakeover && m.State != rollback.MemberRestored {
 			r.interrupted[name] = attempted && (m.State == rollback.MemberPending || m.Reason != "" ||
@@ -203,6 +207,9 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 		return nil, err
 	}
 	if err := r.yieldToOtherRollouts(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.markDesiredStateOutdated(ctx); err != nil {
 		return nil, err
 	}
 	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))

@@ -37,6 +37,8 @@ type RollbackStore interface {
 	ClearPendingRollback(ctx context.Context, id string) error
 	OrphanedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
 	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)
+	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
+		limit int) ([]store.Rollout, error)
 	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
 
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)

@@ -288,3 +288,17 @@ func TestSoak_ChecksLastWaveForOlderPlugin(t *testing.T) {
 		expectText(t, problem, "shop-02: failed during the soak")
 	})
 }
+
+func TestSoak_DoesNotAddUpPauses(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: 2 * time.Minute}}
+		ended := w.start(t, deploy(applyWeb("1")))
+		for range 3 {
+			w.setConnected("shop-00", false)
+			time.Sleep(30 * time.Second)
+			w.setConnected("shop-00", true)
+			time.Sleep(15 * time.Second)
+		}
+		expectText(t, <-ended, "")
+	})
+}

@@ -287,7 +287,7 @@ func (e *execution) machineConfig() rollout.Config {
 		LastWaveHealthTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), ReplanEachWave: e.replanEachWave,
 		PlannedWave: e.plannedWave, AutoRollback: e.rollsBackAutomatically(),
 	}
-	if e.skipLastWaveHealthCheck {
+	if e.skipLastWaveHealthCheck && !c.AutoRollback { // A failure that only Orca sees would not be rolled back.
 		c.LastWaveHealthTimeout = 0
 	}
 	return c

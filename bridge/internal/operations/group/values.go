@@ -18,8 +18,6 @@ import (
 const (
 	// maxSubstitutedBytes limits the total size of the distinct substituted manifests that one request keeps in memory.
 	maxSubstitutedBytes = 64 << 20
-	// maxOverrideWarnings limits the unmatched overrides that one rollout reports.
-	maxOverrideWarnings = 5
 )
 
 // planMembers returns the plan of each member for the given commands, with the member's current values if the group
@@ -101,9 +99,8 @@ func foldableProblem(err error) rollout.Problem {
 	return rollout.Problem{Reason: err.Error(), Summary: err.Error()}
 }
 
-// substitutionWarnings returns the warnings about the placeholders of a request: that the group leaves them unchanged,
-// or that an override matches no member.
-func (g *Groups) substitutionWarnings(r *rolloutRequest) (warnings []string) {
+// substitutionWarnings returns a warning if a request has placeholders that the group leaves unchanged.
+func (g *Groups) substitutionWarnings(r *rolloutRequest) []string {
 	prefix, checked := "group "+r.spec.Name+": ", map[*plan.Plan]bool{nil: true}
 	for _, member := range r.members {
 		p := r.plans[member].Plan
@@ -111,11 +108,7 @@ func (g *Groups) substitutionWarnings(r *rolloutRequest) (warnings []string) {
 			continue
 		}
 		if checked[p] = true; p.Template != nil {
-			for _, message := range rollout.LimitReasons(r.spec.UnmatchedOverrides(g.memberLabels(r.spec)),
-				maxOverrideWarnings) {
-				warnings = append(warnings, prefix+message)
-			}
-			return warnings
+			return nil
 		}
 		if i := slices.IndexFunc(p.Steps, hasPlaceholder); i >= 0 && r.values == nil {
 			return []string{fmt.Sprintf(`%s%s has a ((fairlead…)) placeholder, which is not replaced `+

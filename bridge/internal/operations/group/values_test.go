@@ -98,25 +98,16 @@ func TestValues_OldPluginCannotCopySourceCapacity(t *testing.T) {
 }
 
 func TestValues_WarnsOnce(t *testing.T) {
-	for want, prepare := range map[string]func(*fixture){
-		`deployment web has a ((fairlead…)) placeholder, which is not replaced`: func(*fixture) {},
-		"overrides[0] (tier=large) matches no member": func(w *fixture) {
-			w.setValues(tagPlaceholder, "l")
-			w.accounts[1].Labels = nil
-		},
-	} {
-		runWithFixture(t, want, func(t *testing.T, w *fixture) {
-			prepare(w)
-			s := deploy()
-			s.planFor = func(string) ([]command, error) { return []command{applyWeb(tagPlaceholder)}, nil }
-			w.mustRollOut(t, s)
-			if strings.Count(s.log(), want) != 1 {
-				t.Errorf("want one warning in:\n%s", s.log())
-			}
-			w.expect(t, webKey, strings.TrimSpace(strings.Repeat(tagPlaceholder+" ", 3)), imageField)
-			w.expectIdleSync(t)
-		})
-	}
+	withFixture(t, func(t *testing.T, w *fixture) {
+		s := deploy()
+		s.planFor = func(string) ([]command, error) { return []command{applyWeb(tagPlaceholder)}, nil }
+		w.mustRollOut(t, s)
+		if strings.Count(s.log(), "deployment web has a ((fairlead…)) placeholder, which is not replaced") != 1 {
+			t.Errorf("want one warning in:\n%s", s.log())
+		}
+		w.expect(t, webKey, strings.TrimSpace(strings.Repeat(tagPlaceholder+" ", 3)), imageField)
+		w.expectIdleSync(t)
+	})
 }
 
 func TestValues_SurviveCrashAndChangeOfGroup(t *testing.T) {

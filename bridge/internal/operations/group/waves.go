@@ -2,8 +2,10 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -14,13 +16,21 @@ import (
 
 // This file turns the waves of a group into the waves of one rollout.
 
-// assignWaves matches the wave selectors of a group against its members.
+// maxListedOverrides limits the unmatched overrides that one error names.
+const maxListedOverrides = 5
+
+// assignWaves matches the wave selectors of a group against its members. It also returns an error if the selector of an
+// override matches no member, because the members that it was meant for would get the wrong values.
 func assignWaves(spec *groupspec.Spec, members []call.Account) (groupspec.WaveAssignment, error) {
 	labelsByMember := make(map[string]map[string]string, len(members))
 	for _, m := range members {
 		labelsByMember[m.Declaration.GetName()] = m.Labels
 	}
-	return spec.AssignWaves(labelsByMember)
+	assignment, err := spec.AssignWaves(labelsByMember)
+	if unmatched := spec.UnmatchedOverrides(labelsByMember); err == nil && len(unmatched) > 0 {
+		err = errors.New(strings.Join(rollout.LimitReasons(unmatched, maxListedOverrides), "; "))
+	}
+	return assignment, err
 }
 
 // setWaves sets the waves that a rollout to all members would have, or the problem that would reject the rollout.
@@ -47,8 +57,8 @@ type wavePlanner struct {
 	timeout time.Duration
 }
 
-// newMachine returns the state machine of a new rollout. The machine rejects the rollout if the group's waves are
-// invalid for its current members.
+// newMachine returns the state machine of a new rollout. The machine rejects the rollout if the group's selectors are
+// invalid for its current members, unless the rollout is an undo.
 func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
 	all, _ := e.groups.Accounts.List()
 	assignment, err := assignWaves(e.spec, membersOf(e.spec, all))
@@ -69,7 +79,7 @@ func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *r
 	cfg := e.machineConfig()
 	cfg.PlanWaves = planner.planWaves
 	m := rollout.New(time.Now(), cfg, members)
-	if err != nil {
+	if err != nil && !planner.isUndo {
 		m.Stop(err.Error())
 	}
 	return m

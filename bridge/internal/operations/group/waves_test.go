@@ -210,3 +210,27 @@ func TestRollout_PlansEachBatchAgain(t *testing.T) {
 		w.expect(t, webKey, "1 1 1 1 1", imageField)
 	})
 }
+
+func TestRollout_UnmatchedSelectorBlocksAllButRecovery(t *testing.T) {
+	for want, breakSpec := range map[string]func(*groupspec.Spec){
+		"waves[0]": func(s *groupspec.Spec) {
+			s.Waves = []groupspec.Wave{chosenWave("shop-gone")}
+		},
+		"overrides[0]": func(s *groupspec.Spec) {
+			s.Substitute = true
+			s.Overrides = []groupspec.Override{{Accounts: []string{"shop-gone"}, Values: groupspec.Values{"a": "b"}}}
+		},
+	} {
+		runWithFixture(t, want, func(t *testing.T, w *fixture) {
+			for _, image := range []string{"1", "2", "3"} {
+				w.mustRollOut(t, deploy(applyWeb(image)))
+			}
+			breakSpec(&w.specs[0])
+			expectText(t, w.groups().States()[0].WaveProblem, want, "matches no member")
+			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
+			expectText(t, w.rollOut(t, deploy(applyWeb("4"))), want, "matches no member", "nothing was changed")
+			w.expect(t, webKey, "2 2 2", imageField)
+			expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		})
+	}
+}

@@ -19,7 +19,7 @@ func (c Change) IsUsedByPods() bool { return c.Ref.HasKind("configMap", "secret"
 func (c Change) DependentKinds() []string {
 	switch {
 	case c.IsUsedByPods() && c.IsCreation():
-		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job"}
+		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "pod"}
 	case c.Ref.HasKind("statefulSet") || !c.Ref.IsNativeKind():
 		return []string{"persistentVolumeClaim", "statefulSet"}
 	}
@@ -41,12 +41,20 @@ func ReasonToKeep(live plan.Object, others []plan.Object) string {
 	return ""
 }
 
-// canStartPods reports whether a workload may still start pods from its template. It is false for the ReplicaSets of a
-// Deployment, which follow the Deployment's template.
+// canStartPods reports whether a workload may still start pods or containers. It is false for an object that follows
+// the template of a built-in controller, because that controller is checked instead. The pods and the ReplicaSets of a
+// custom resource stand in for that resource, whose kind is not known.
 func canStartPods(o plan.Object) bool {
-	switch ref := o.Ref(); {
+	hasBuiltInController := slices.ContainsFunc(ownersOf(o), func(owner plan.Object) bool {
+		group, _, _ := strings.Cut(owner.StringField("apiVersion"), "/")
+		return owner["controller"] == true && slices.Contains([]string{"", "apps", "batch"}, group) &&
+			plan.Ref{Kind: owner.StringField("kind")}.IsWorkload()
+	})
+	switch ref, phase := o.Ref(), o.NestedObject("status").StringField("phase"); {
+	case ref.HasKind("pod"):
+		return !hasBuiltInController && phase != "Succeeded" && phase != "Failed"
 	case ref.HasKind("replicaSet"):
-		return !hasController(o)
+		return !hasBuiltInController && (!hasController(o) || replicasOf(o) != 0)
 	case ref.HasKind("job"):
 		return !hasCondition(o, "Complete") && !hasCondition(o, "Failed")
 	}

@@ -87,13 +87,6 @@ type Report struct {
 	Members []MemberResult `json:"members,omitempty"`
 }
 
-// HasRestored reports whether a member has its previous state. The report may be nil.
-func (r *Report) HasRestored(member string) bool {
-	return r != nil && slices.ContainsFunc(r.Members, func(m MemberResult) bool {
-		return m.Name == member && m.IsRestored()
-	})
-}
-
 // RestoredMembers returns the set of members that have their previous state. The report may be nil.
 func (r *Report) RestoredMembers() map[string]bool {
 	restored := map[string]bool{}

@@ -135,6 +135,16 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	return nil
 }
 
+// mustWaitForFinalPoll reports whether a rollout whose last wave has ended must wait for Orca before it succeeds. Only
+// a
+// later poll proves that the pipeline was not canceled during that wave, which would require an automatic rollback.
+func (m *Machine) mustWaitForFinalPoll(now time.Time) bool {
+	if m.gate.waveEndedAt.IsZero() {
+		m.gate.waveEndedAt = now
+	}
+	return m.cfg.AutoRollback && m.journal.signals.OrcaHasPolled && m.journal.orcaPolledAt.Before(m.gate.waveEndedAt)
+}
+
 // mayApply reports whether members of the current wave can be changed now. If the members of earlier waves must be
 // checked again first, it returns those HealthCheck actions.
 func (m *Machine) mayApply(now time.Time) (checks []Action, ok bool) {

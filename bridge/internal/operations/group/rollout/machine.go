@@ -281,6 +281,7 @@ func (m *Machine) advance(now time.Time) []Action {
 	case m.mustWaitForPreviousOwner(now):
 	case m.state.CountMembers(Healthy, Applied) == 0:
 		m.end(Stopped)
+	case m.mustWaitForFinalPoll(now):
 	case m.state.CountMembers(Failed, Skipped) > 0:
 		m.end(Partial)
 	default:

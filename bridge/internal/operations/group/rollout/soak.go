@@ -15,7 +15,8 @@ const (
 type memberSoak struct {
 	// left is how much longer the member must be seen healthy.
 	left time.Duration
-	// unknownFor is the total time that did not count, because the member's health was unknown.
+	// unknownFor is how long the member's health has been unknown. Once the member only waits for other members, its
+	// pauses add up, so that members that pause in turn cannot prolong the soak forever.
 	unknownFor time.Duration
 	// checkStartedAt and checkDuration describe the SoakCheck in flight.
 	checkStartedAt time.Time
@@ -91,6 +92,9 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 	switch {
 	case m.state.Outcome != Running:
 	case r.Code == Success:
+		if w.soak.left > minSoakCheckDuration {
+			w.soak.unknownFor = 0
+		}
 		w.soak.left = max(0, w.soak.left-w.soak.checkDuration)
 		m.setPhase(i, Soaking, Problem{})
 	case r.Code != Unknown:
