@@ -19,11 +19,14 @@ func (b *Bridge) buildGroups() {
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Accounts:       catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
-		Runner:         b.countingRunner,
-		Specs:          b.groupRegistry.Specs,
-		Breaker:        b.circuitBreaker,
-		Cache:          groupCache{Writer: b.cache, registry: b.accountRegistry},
+		Accounts: catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
+		Runner:   b.countingRunner,
+		Specs:    b.groupRegistry.Specs,
+		Breaker:  b.circuitBreaker,
+		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry,
+			kindStatus: func(account string) (synced, pending []string) {
+				return b.sessionService.KindStatus(account)
+			}},
 		Journal:        b.store,
 		DesiredState:   b.store,
 		Rollbacks:      b.store,

@@ -54,6 +54,7 @@ func TestDiffAndDrift_OnRealAPIServers(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, terminal, string){
 		"preview": testPreview, "new": testPreviewOfNewResources, "edits": testDriftFindsEdits,
 		"controllers": testDriftIgnoresControllers, "outdated": testDriftReportsOutdatedState,
+		"serverside": testDriftWithServerSideApply,
 	} {
 		// Each test has a group and a namespace with its own name.
 		t.Run(name, func(t *testing.T) {
@@ -207,4 +208,29 @@ func testDriftReportsOutdatedState(t *testing.T, x terminal, name string) {
 	x.expect(t, "", "group drift "+name, 0, "No drift")
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+` patch configmap settings -p {"data":{"level":"warn"}}`, 0)
 	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: the stored state is outdated", "!No drift")
+}
+
+// The agent's server-side apply, "kubectl scale" and "kubectl rollout undo" all use the field manager "kubectl".
+func testDriftWithServerSideApply(t *testing.T, x terminal, name string) {
+	const manifest = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, annotations: {agent-k8s.armory.io/serverside-apply: enabled}}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: "example.com/web:1"}]}
+`
+	in := "-n " + name + " "
+	x.deploy(t, name, manifest)
+	x.kubectl(t, 1, "", in+"wait deployment/web --for=jsonpath={.status.observedGeneration}=1")
+	x.deploy(t, name, strings.Replace(manifest, "web:1", "web:2", 1))
+	x.kubectl(t, 1, "", in+"wait deployment/web --for=jsonpath={.status.observedGeneration}=2")
+	x.expect(t, "", "group drift "+name, 0, "No drift")
+	x.kubectl(t, 0, "", in+"scale deployment/web --replicas=5")
+	x.kubectl(t, 1, "", in+"rollout undo deployment/web")
+	x.kubectl(t, 2, "", in+"scale deployment/web --replicas=0")
+	x.expect(t, "", "group drift "+name, 1, "replicas 2 → 5", "image 2 → 1", "replicas 2 → 0")
 }

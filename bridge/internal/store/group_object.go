@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -39,6 +38,14 @@ func (s *Store) PutGroupObject(ctx context.Context, o GroupObject) error {
 	return wrapGroupObjectError(o, err)
 }
 
+// AddOutdatedGroupObject stores an object with one untracked change. If the object exists, only its AppliedAt changes.
+func (s *Store) AddOutdatedGroupObject(ctx context.Context, o GroupObject) error {
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
+ VALUES (?, ?, ?, NULL, 1, ?, `+nowExpression+`) ON DUPLICATE KEY UPDATE told = VALUES(told)`, o.Group, o.Object,
+		o.EncryptedManifest, truncate.Text(o.User, 255))
+	return wrapGroupObjectError(o, err)
+}
+
 func wrapGroupObjectError(o GroupObject, err error) error {
 	if err != nil {
 		return fmt.Errorf("cannot store resource %s of group %s: %w", o.Object, o.Group, err)
@@ -55,8 +62,7 @@ func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, repl
 }
 
 // MarkGroupObjectStale records that an object's stored manifest is out of date, by incrementing UntrackedChangeCount.
-// Call
-// it for every change to the object, except when the same manifest is applied to all members of the group.
+// Call it for every change to the object, except when the same manifest is applied to all members of the group.
 func (s *Store) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET stale = stale + 1 WHERE grp = ? AND object = ?`, group,
 		object)
@@ -84,55 +90,6 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 		return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
 	}
 	return list, nil
-}
-
-// PruneGroupObjects deletes up to limit objects that are older than age. It then trims each group to its newest
-// MaxGroupObjects objects. No statement deletes more than limit rows.
-func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error {
-	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+nowExpression+` - ? LIMIT ?`,
-		age.Milliseconds(), limit)
-	if err != nil {
-		return fmt.Errorf("cannot delete group resources: %w", err)
-	}
-	var oversized []string
-	err = s.eachRow(ctx, `SELECT grp FROM fairlead_group_object GROUP BY grp HAVING COUNT(*) > ?`,
-		[]any{MaxGroupObjects}, func(rows *sql.Rows) error {
-			var group string
-			err := rows.Scan(&group)
-			oversized = append(oversized, group)
-			return err
-		})
-	if err != nil {
-		return fmt.Errorf("cannot count group resources: %w", err)
-	}
-	for _, group := range oversized {
-		if err := s.trimGroupObjects(ctx, group, limit); err != nil {
-			return fmt.Errorf("cannot delete the oldest resources of group %s: %w", group, err)
-		}
-	}
-	return nil
-}
-
-// trimGroupObjects deletes all but the newest MaxGroupObjects objects of a group, in the order that GroupObjects uses.
-// The queries use the index grp_told_idx.
-func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize int) error {
-	var oldestKept GroupObject
-	err := s.db.QueryRowContext(ctx, `SELECT told, object FROM fairlead_group_object WHERE grp = ?
- ORDER BY told DESC, object LIMIT 1 OFFSET ?`, group, MaxGroupObjects-1).Scan(&oldestKept.AppliedAt, &oldestKept.Object)
-	if errors.Is(err, sql.ErrNoRows) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for {
-		deleted, err := execRowsAffected(ctx, s.db, `DELETE FROM fairlead_group_object
- WHERE grp = ? AND (told < ? OR told = ? AND object > ?) LIMIT ?`,
-			group, oldestKept.AppliedAt, oldestKept.AppliedAt, oldestKept.Object, batchSize)
-		if err != nil || deleted == 0 {
-			return err
-		}
-	}
 }
 
 // eachEncryptedGroupObject calls visit for each stored manifest. It pages by primary key and reads one manifest

@@ -86,3 +86,36 @@ func testGroupObjectsStreamed(t *testing.T, d *storetest.DB) {
 		t.Errorf("visited %d objects, want 529", len(visits))
 	}
 }
+
+func testStableGroupObjectsAreKept(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	must.NoError(t, s.CreateGroup(t.Context(), store.Group{Name: "shops", Definition: "{}"}))
+	must.NoError(t, s.CreateGroup(t.Context(), store.Group{Name: "busy", Definition: "{}"}))
+	now := time.Now().UnixMilli()
+	rows := []string{
+		"('shops', 'deployment/n/web', '', 0, '', 1)", "('shops', 'secret/n/a-v001', '', 0, '', 2)",
+		"('shops', 'secret/n/a-v000', '', 0, '', 3)", "('removed', 'deployment/n/web', '', 0, '', 1)",
+		fmt.Sprintf("('busy', 'deployment/n/web', '', 0, '', %d)", now-1),
+	}
+	for i := range int64(store.MaxGroupObjects) {
+		rows = append(rows, fmt.Sprintf("('busy', 'secret/n/a-v%03d', '', 0, '', %d)", i, now+i))
+	}
+	d.Exec(t, "INSERT INTO fairlead_group_object (grp, object, sealed, stale, user, told) VALUES "+
+		strings.Join(rows, ","))
+	d.Exec(t, "INSERT INTO fairlead_group_object (grp, object, sealed, stale, user, told) VALUES "+
+		"('configured', 'deployment/n/web', '', 0, '', 1), ('added', 'a', 'old', 0, '', 1)")
+	for _, object := range []string{"a", "b"} {
+		must.NoError(t, s.AddOutdatedGroupObject(t.Context(),
+			store.GroupObject{Group: "added", Object: object, EncryptedManifest: []byte("new")}))
+	}
+	must.NoError(t, s.PruneGroupObjects(t.Context(), time.Hour, 1000, "configured"))
+	for condition, want := range map[string]int{
+		"grp = 'configured'": 1, "object = 'a' AND sealed = 'old' AND stale = 0": 1, "object = 'b' AND stale = 1": 1,
+		"grp = 'shops'": 2, "grp = 'shops' AND object = 'secret/n/a-v001'": 0, "grp = 'removed'": 0,
+		"grp = 'busy'": 900, "grp = 'busy' AND object IN ('deployment/n/web', 'secret/n/a-v999')": 2,
+	} {
+		if n := d.CountRows(t, "fairlead_group_object", condition); n != want {
+			t.Errorf("%s: got %d rows, want %d", condition, n, want)
+		}
+	}
+}

@@ -45,6 +45,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"previous states are re-encrypted":                                  testPreviousStatesReencrypted,
 		"previous states are bounded by age and size":                       testPreviousStatesBounded,
 		"rollbacks are found and reopened":                                  testRollbacks,
+		"stable group objects are kept":                                     testStableGroupObjectsAreKept,
 		"group objects are bounded by count":                                testGroupObjectsBoundedByCount,
 		"group objects are replaced by primary key":                         testGroupObjectReplacedByKey,
 		"group objects are streamed":                                        testGroupObjectsStreamed,

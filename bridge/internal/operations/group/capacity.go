@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -44,13 +45,24 @@ const (
 	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
 )
 
+var errBusy = errors.New("the operation was not started because the bridge is busy with other groups")
+
 // capacity is the state that all groups of a bridge share to limit their load.
 type capacity struct {
 	operations, watches, rollbacks shareQueue
 	saveSlots, heartbeatSlots      chan struct{}
 	largeListSlots                 chan struct{}
 	runningRollouts                atomic.Int64
+	// applies admits an Apply before operations does, within lower limits (applyShareOf).
+	applies *admission.Queue
+	// comparisonSlots, listBytes and largeListSlot limit the memory of previews and drift checks.
+	comparisonSlots, largeListSlot chan struct{}
+	listBytes                      atomic.Int64
 }
+
+// applyShareOf returns the part of a limit that Apply actions may use. An Apply can wait for minutes, for example for a
+// deletion, and must not hold up the reads and health checks of other rollouts.
+func applyShareOf(limit int) int { return limit * 3 / 4 }
 
 // shareQueue is a queue with the share of the limits that it may use.
 type shareQueue struct {
@@ -60,7 +72,9 @@ type shareQueue struct {
 }
 
 func newCapacity(registry prometheus.Registerer) *capacity {
-	newQueue := func(name string, share, starting int) shareQueue {
+	applies := admission.NewQueue(admission.Limits{Total: applyShareOf(limits.Operations / operationShare),
+		PerAgent: applyShareOf(agentOperations / operationShare)})
+	newQueue := func(name string, share, starting int, upstream *admission.Queue) shareQueue {
 		q := admission.NewQueue(admission.Limits{Total: limits.Operations / share, PerAgent: agentOperations / share,
 			Starting: starting, StartPeriod: operationStartPeriod})
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -69,16 +83,25 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 			Name:        "group_operations_waiting",
 			Help:        "Operations of groups that wait for capacity, by queue: operations, watches, rollbacks.",
 			ConstLabels: prometheus.Labels{"queue": name},
-		}, func() float64 { return float64(q.Waiting()) }))
+		}, func() float64 {
+			if upstream != nil {
+				return float64(upstream.Waiting() + q.Waiting())
+			}
+			return float64(q.Waiting())
+		}))
 		return shareQueue{Queue: q, share: share}
 	}
 	return &capacity{
-		operations:     newQueue("operations", operationShare, maxStartingOperations),
-		watches:        newQueue("watches", watchShare, 0),
-		rollbacks:      newQueue("rollbacks", rollbackShare, maxStartingOperations),
+		operations:     newQueue("operations", operationShare, maxStartingOperations, applies),
+		watches:        newQueue("watches", watchShare, 0, nil),
+		rollbacks:      newQueue("rollbacks", rollbackShare, maxStartingOperations, nil),
 		saveSlots:      make(chan struct{}, maxConcurrentSaves),
 		largeListSlots: make(chan struct{}, maxLargeLists),
 		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats),
+		applies:        applies,
+
+		comparisonSlots: make(chan struct{}, maxConcurrentComparisons),
+		largeListSlot:   make(chan struct{}, 1),
 	}
 }
 
@@ -111,7 +134,7 @@ func (g *Groups) admit(ctx context.Context, member string) (_ context.Context, r
 	waitCtx, cancel := context.WithTimeout(ctx, operationQueueTimeout)
 	defer cancel()
 	if release, err = queue.Acquire(waitCtx, g.admissionRequest(ctx, queue, member)); err != nil {
-		return ctx, nil, fmt.Errorf("the operation was not started because the bridge is busy with other groups: %w", err)
+		return ctx, nil, fmt.Errorf("%w: %w", errBusy, err)
 	}
 	return context.WithValue(ctx, admittedKey{}, member), release, nil
 }
@@ -188,6 +211,13 @@ func (q *applyQueue) run(ctx context.Context, member string,
 	request := q.groups.admissionRequest(ctx, queue, member)
 	// Use a separate flow, so that the changes and the health checks of one wave do not delay each other.
 	request.Flow += " apply"
+	limited := request
+	limited.MaxPerAccount = applyShareOf(request.MaxPerAccount)
+	releaseApply, err := q.groups.capacity.applies.Acquire(waitCtx, limited)
+	if err != nil {
+		return rollout.Result{Code: rollout.Deferred}
+	}
+	defer releaseApply()
 	release, err := queue.Acquire(waitCtx, request)
 	if err != nil {
 		return rollout.Result{Code: rollout.Deferred}

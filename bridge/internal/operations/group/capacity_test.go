@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -182,4 +183,55 @@ func TestRollout_SlowCircuitBreakerDelaysNoOtherRollout(t *testing.T) {
 			t.Errorf("the rollouts took %s, so they waited for the query", elapsed)
 		}
 	})
+}
+
+func TestAdmit_BlockedChangesLeaveRoomForReads(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		g := w.groups()
+		queue, done := g.newApplyQueue(t.Context())
+		defer done()
+		var applies sync.WaitGroup
+		defer applies.Wait()
+		for range defaultAccountOperations {
+			applies.Go(func() {
+				queue.run(t.Context(), "shop-00", func(context.Context) rollout.Result {
+					time.Sleep(2 * operationQueueTimeout)
+					return rollout.Result{}
+				})
+			})
+		}
+		synctest.Wait()
+		_, result := g.getObject(t.Context(), "shop-00", newGet(plan.Ref{Kind: "deployment", Name: "web"}))
+		expectText(t, result.errorMessage(nil), "")
+	})
+}
+
+func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
+	for busyFor, want := range map[time.Duration]string{
+		2 * readTimeout: "[" + webKey + "] <nil>", 2 * operationQueueTimeout: "busy with other groups",
+	} {
+		runWithFixture(t, busyFor.String(), func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.addMember()
+			g, once := w.groups(), map[string]*sync.Once{"shop-00": {}, "shop-01": {}}
+			for member := range once {
+				w.kubectl(member, undoWeb())
+			}
+			// The members that were undone have no capacity after the first read.
+			w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if once[member] != nil {
+					once[member].Do(func() {
+						go func() { time.AfterFunc(busyFor, occupy(t, g, member)) }()
+						time.Sleep(time.Second)
+					})
+				}
+				return nil, "", nil
+			}
+			result, err := g.Sync(t.Context(), "shops", nil, false)
+			expectText(t, fmt.Sprint(result.OutdatedKeys, " ", err), want)
+			w.expect(t, webKey, "1 1 2 -", imageField)
+			time.Sleep(busyFor)
+		})
+	}
 }

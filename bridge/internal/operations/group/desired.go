@@ -11,10 +11,12 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
-	// desiredStateTTL is how long an object stays in the desired state after its last deploy.
+	// desiredStateTTL is how long the desired state keeps a superseded version, and the objects of a group that no
+	// longer exists, after their last deploy.
 	desiredStateTTL = 90 * 24 * time.Hour
 	// maxObjectKeyLength is the width of the database column that stores an object's key. A name has at most 253
 	// characters, and a namespace has at most 63.
@@ -25,12 +27,13 @@ const (
 // by store.Store.
 type DesiredStateStore interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
+	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
 	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
 	MarkGroupObjectStale(ctx context.Context, group, object string) error
 	DeleteGroupObject(ctx context.Context, group, object string) error
 	IsGroupObjectCurrent(ctx context.Context, group, object string) (bool, error)
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
-	PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error
+	PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error
 }
 
 func desiredStateEncryptionContext(group, object string) string {
@@ -93,10 +96,59 @@ func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err er
 			return err
 		}
 	}
+	if err := e.addOutdatedObjects(ctx); err != nil {
+		return err
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.detail.ObjectsMarkedOutdated, e.detail.ObjectWasUpToDate = true, wasCurrent
 	return nil
+}
+
+// addOutdatedObjects adds the objects that the rollout deploys for the first time to the desired state, as outdated. A
+// drift check therefore reports them even if their manifests are never stored.
+func (e *execution) addOutdatedObjects(ctx context.Context) error {
+	added := map[string]bool{}
+	for _, member := range e.members {
+		p := e.plans[member].Plan
+		if p == nil {
+			continue
+		}
+		for _, step := range p.Steps {
+			key := step.Ref.Key()
+			if step.Manifest == nil || added[key] || step.Ref.IsJobOrPod() || len(key) > maxObjectKeyLength ||
+				step.Manifest.NestedObject("metadata")["generateName"] != nil {
+				continue
+			}
+			added[key] = true
+			op, err := identityOperation(step)
+			if err != nil {
+				return err
+			}
+			row, err := e.newDesiredRow(key, op)
+			if err != nil {
+				return err
+			}
+			if err := e.groups.DesiredState.AddOutdatedGroupObject(ctx, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// identityOperation returns an apply whose manifest only identifies a step's object and its version. It is never sent,
+// but bridges of every release decode the operation of an outdated object.
+func identityOperation(step plan.Step) (*linkv1.Operation, error) {
+	metadata := map[string]any{"name": step.Ref.Name, "namespace": step.Ref.Namespace}
+	if step.Manifest.IsVersioned() {
+		const name, version = "artifact.spinnaker.io/name", "artifact.spinnaker.io/version"
+		metadata["annotations"] = map[string]any{
+			name: step.Manifest.Annotation(name), version: step.Manifest.Annotation(version),
+		}
+	}
+	return plan.WithManifest(&linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{}}},
+		plan.Object{"apiVersion": step.Manifest["apiVersion"], "kind": step.Manifest["kind"], "metadata": metadata})
 }
 
 // storeDesiredState writes the changes of a successful rollout to the desired state. An object that was patched or
@@ -117,7 +169,10 @@ func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, 
 			err = e.groups.DesiredState.ScaleGroupObject(ctx, e.spec.Name, key, step.Op.GetScale().GetReplicas())
 		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
 			len(key) <= maxObjectKeyLength:
-			err = e.storeManifest(ctx, state, key, step)
+			var hasValues bool
+			if hasValues, err = e.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
+				err = e.storeManifest(ctx, state, key, step)
+			}
 		}
 		if err != nil {
 			return err
@@ -126,8 +181,7 @@ func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, 
 	return nil
 }
 
-// storeManifest stores a step's operation in the desired state. The operation is encrypted, because it may contain a
-// Secret.
+// storeManifest stores a step's operation in the desired state.
 func (e *execution) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
 	op, isTemplate, err := e.desiredOperation(state, step)
 	if op == nil || err != nil {
@@ -137,14 +191,19 @@ func (e *execution) storeManifest(ctx context.Context, state rollout.State, key 
 	if op.Caller = nil; isTemplate {
 		op = wrapTemplate(op)
 	}
+	row, err := e.newDesiredRow(key, op)
+	if err != nil {
+		return err
+	}
+	return e.groups.DesiredState.PutGroupObject(ctx, row)
+}
+
+// newDesiredRow returns the row that stores an operation. The operation is encrypted, because it may contain a Secret.
+func (e *execution) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
+	row := store.GroupObject{Group: e.spec.Name, Object: key, User: e.journalRow.User}
 	content, err := proto.Marshal(op)
-	if err != nil {
-		return err
+	if err == nil {
+		row.EncryptedManifest, err = e.groups.Encrypter.Encrypt(desiredStateEncryptionContext(row.Group, key), content)
 	}
-	ciphertext, err := e.groups.Encrypter.Encrypt(desiredStateEncryptionContext(e.spec.Name, key), content)
-	if err != nil {
-		return err
-	}
-	return e.groups.DesiredState.PutGroupObject(ctx,
-		store.GroupObject{Group: e.spec.Name, Object: key, EncryptedManifest: ciphertext, User: e.journalRow.User})
+	return row, err
 }

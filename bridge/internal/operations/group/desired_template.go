@@ -2,12 +2,17 @@ package group
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -57,6 +62,35 @@ func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *l
 		shared.Op, err = plan.WithManifest(shared.Op, shared.Manifest)
 	}
 	return shared.Op, hasPlaceholder(shared), err
+}
+
+// mayHaveSelectorValues reports whether Clouddriver may have copied a member's values from the selector of a live
+// Service into a step's manifest. The current members can agree on such a value although a later member has another.
+func (e *execution) mayHaveSelectorValues(ctx context.Context, steps []plan.Step, step plan.Step) (bool, error) {
+	if e.values == nil {
+		return false, nil
+	}
+	services := map[string]string{}
+	for _, name := range diff.TrafficServices(step.Manifest) {
+		key := plan.Ref{Kind: "service", Namespace: step.Ref.Namespace, Name: name}.Key()
+		// Clouddriver takes the selector of a Service in the same stage from its manifest, with the placeholders.
+		if (&plan.Plan{Steps: steps}).FindManifestStep(key).Op == nil {
+			services[key] = ""
+		}
+	}
+	if len(services) == 0 {
+		return false, nil
+	}
+	rows, err := e.groups.Rollbacks.FindGroupObjects(ctx, e.spec.Name,
+		slices.Sorted(maps.Keys(desiredStateKeys(services))))
+	return slices.ContainsFunc(rows, func(row store.GroupObject) bool {
+		service, err := (&syncPlanner{groups: e.groups, spec: e.spec}).decodeObject(ctx, row)
+		if err != nil || row.UntrackedChangeCount > 0 {
+			return true // The selector is unknown.
+		}
+		selector, err := json.Marshal(service.step.Manifest.NestedObject("spec", "selector"))
+		return err != nil || substitution.HasPlaceholder(selector)
+	}), err
 }
 
 // withReplicasOf returns step with the spec.replicas of another step's manifest. It returns the zero Step if the other

@@ -59,11 +59,16 @@ func (g *Groups) Drift(ctx context.Context, name string, accounts []string) (*di
 	if len(members) == 0 {
 		return nil, fmt.Errorf("group %q: %w", name, ErrEmptyGroup)
 	}
+	run, done, err := g.startComparison(ctx, members)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", name, err)
+	}
+	defer done()
 	objects, err := g.loadDeployedObjects(ctx, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
-	return g.compareMembers(ctx, driftCommand, members, func(c *memberComparison) {
+	return run.compare(ctx, driftCommand, func(c *memberComparison) {
 		for _, o := range objects {
 			if c.results = append(c.results, resourceResult{o.step.Ref, c.checkObject(spec, o)}); c.problem != "" {
 				return
@@ -101,9 +106,17 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		case err != nil:
 			o.problem = err.Error()
 		case row.UntrackedChangeCount > 0:
-			o.problem = "the stored state is outdated because of a patch, an undo or an incomplete rollout; deploy again"
+			o.problem = "the stored state is outdated because of a patch, an undo or an incomplete rollout, " +
+				"or no manifest could be stored for all members; deploy again"
 		}
 		objects = append(objects, o)
+	}
+	if len(rows) >= store.MaxGroupObjects {
+		objects = append(objects, deployedObject{
+			desiredObject: &desiredObject{step: plan.Step{Ref: plan.Ref{Kind: "*", Name: "*"}}},
+			problem: fmt.Sprintf("only the last %d deployed resources are stored, so older resources may be missing; "+
+				"deploy fewer resources to each group", store.MaxGroupObjects),
+		})
 	}
 	if len(objects) == 0 {
 		return nil, ErrNothingDeployed
@@ -199,17 +212,43 @@ func (c *memberComparison) withoutControlledFields(o deployedObject, step plan.S
 // replicas, or "".
 func (c *memberComparison) isAutoscaled(live plan.Object, manager string) (bool, memberResult) {
 	ref, isZero := live.Ref(), fmt.Sprint(live.NestedObject("spec")["replicas"]) == "0"
-	autoscalers, a := c.list("horizontalpodautoscalers.autoscaling", ref.Namespace)
+	a := c.loadAutoscalers(ref.Namespace)
 	if isManual := strings.HasPrefix(manager, "kubectl"); a.failedWith("Forbidden") &&
 		(isManual || manager == "kube-controller-manager") {
 		return !isManual, successResult(c.member)
 	}
-	return slices.ContainsFunc(autoscalers, func(autoscaler plan.Object) bool {
+	if !a.ok() {
+		return false, a
+	}
+	// An ordinary autoscaler never scales to zero, and it stops if someone else does.
+	scalesToZero, isTarget := c.autoscalers.scalesToZero[scaleTargetKey(live.StringField("kind"), ref.Name)]
+	return isTarget && (!isZero || scalesToZero), a
+}
+
+// namespaceAutoscalers describes the autoscalers of one namespace.
+type namespaceAutoscalers struct {
+	namespace string
+	// scalesToZero has an entry for the scaleTargetKey of each autoscaled object.
+	scalesToZero map[string]bool
+}
+
+func scaleTargetKey(kind, name string) string { return strings.ToLower(kind) + "/" + name }
+
+// loadAutoscalers sets c.autoscalers to those of a namespace.
+func (c *memberComparison) loadAutoscalers(namespace string) memberResult {
+	if c.autoscalers != nil && c.autoscalers.namespace == namespace {
+		return successResult(c.member)
+	}
+	scalesToZero := map[string]bool{}
+	result := c.forEachObject("horizontalpodautoscalers.autoscaling", namespace, func(autoscaler plan.Object) {
 		spec := autoscaler.NestedObject("spec")
 		target := spec.NestedObject("scaleTargetRef")
-		// An ordinary autoscaler never scales to zero, and it stops if someone else does.
-		scalesToZero := fmt.Sprint(spec["minReplicas"]) == "0" || autoscaler.Labels()[kedaLabel] != ""
-		return target.StringField("name") == ref.Name && (!isZero || scalesToZero) &&
-			strings.EqualFold(target.StringField("kind"), live.StringField("kind"))
-	}), a
+		key := scaleTargetKey(target.StringField("kind"), target.StringField("name"))
+		scalesToZero[key] = scalesToZero[key] || fmt.Sprint(spec["minReplicas"]) == "0" ||
+			autoscaler.Labels()[kedaLabel] != ""
+	})
+	if result.ok() {
+		c.autoscalers = &namespaceAutoscalers{namespace: namespace, scalesToZero: scalesToZero}
+	}
+	return result
 }

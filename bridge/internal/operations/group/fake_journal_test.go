@@ -219,6 +219,18 @@ func (b *fakeBridge) PutGroupObject(ctx context.Context, o store.GroupObject) er
 	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
 }
 
+func (b *fakeBridge) AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error {
+	return b.query(ctx, "Outdate", func() {
+		key := [2]string{o.Group, o.Object}
+		o.UntrackedChangeCount = 1
+		if existing, found := b.desired[key]; found {
+			o = existing
+		}
+		o.AppliedAt = time.Now().UnixMilli()
+		b.desired[key] = o
+	})
+}
+
 func (b *fakeBridge) updateObject(ctx context.Context, name, group, object string,
 	change func(*store.GroupObject)) error {
 	return b.query(ctx, name, func() {
@@ -259,4 +271,6 @@ func (b *fakeBridge) GroupObjects(ctx context.Context, group string, _ int) (lis
 	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group }), err
 }
 
-func (*fakeBridge) PruneGroupObjects(context.Context, time.Duration, int) error { return nil }
+func (*fakeBridge) PruneGroupObjects(context.Context, time.Duration, int, ...string) error {
+	return nil
+}

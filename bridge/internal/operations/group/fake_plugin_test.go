@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -54,6 +55,7 @@ func versioned(manifest, version string) string {
 	metadata["name"] = name + "-" + version
 	metadata["annotations"] = map[string]any{
 		"artifact.spinnaker.io/name": name, "artifact.spinnaker.io/version": version,
+		"artifact.spinnaker.io/type": "kubernetes/" + plan.NormalizeKind(o.StringField("kind")),
 	}
 	return toJSON(o)
 }

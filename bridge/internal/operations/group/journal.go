@@ -116,7 +116,11 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 				"wavesStarted", c.StartedWaveCount, "user", c.User)
 		}
 	}
-	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows); err != nil {
+	var activeGroups []string
+	for _, spec := range g.Specs() {
+		activeGroups = append(activeGroups, spec.Name)
+	}
+	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows, activeGroups...); err != nil {
 		return err
 	}
 	if err := g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows); err != nil {

@@ -106,8 +106,25 @@ func (a *memberResult) isNotFound() bool {
 // runOnMember runs an operation on a member. Each call has its own size limit for the output, so concurrent commands
 // cannot cause the output to be truncated.
 func (g *Groups) runOnMember(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
-	return g.runOnMemberWithBuffer(ctx, member, op, mutation, &limitedBuffer{sharedByteCount: new(atomic.Int64),
-		maxBytes: limits.ObjectBytes})
+	return g.runOnMemberWithBuffer(ctx, member, op, mutation, newObjectBuffer())
+}
+
+// newObjectBuffer returns a buffer that shares its size limit with no other buffer.
+func newObjectBuffer() *limitedBuffer {
+	return &limitedBuffer{sharedByteCount: new(atomic.Int64), maxBytes: limits.ObjectBytes}
+}
+
+// runWithReadTimeout runs a read or a dry run on a member. The timeout does not include the wait for capacity.
+func (g *Groups) runWithReadTimeout(ctx context.Context, member string, op *linkv1.Operation,
+	output *limitedBuffer) memberResult {
+	ctx, release, err := g.admit(ctx, member)
+	if err != nil {
+		return memberResult{member: member, err: err}
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	return g.runOnMemberWithBuffer(ctx, member, op, false, output)
 }
 
 func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *linkv1.Operation, mutation bool,

@@ -19,8 +19,9 @@ import (
 // the versions in all members when the pipeline runs.
 const nextVersionSuffix = "-vnext"
 
-// previewPlan compares each manifest of a plan with its live object.
-func (c *memberComparison) previewPlan(original *plan.Plan) {
+// previewPlan compares each manifest of a plan with its live object. reused is the result of
+// versionSurvey.reusedVersions.
+func (c *memberComparison) previewPlan(original *plan.Plan, reused map[string]string) {
 	p := &plan.Plan{Steps: slices.Clone(original.Steps)}
 	slices.SortStableFunc(p.Steps, func(a, b plan.Step) int {
 		return cmp.Or(deployRank(a.Ref)-deployRank(b.Ref), strings.Compare(a.Ref.Key(), b.Ref.Key()))
@@ -28,7 +29,7 @@ func (c *memberComparison) previewPlan(original *plan.Plan) {
 	// deployedNames maps the key of each object to its name in the cluster, which may have a version.
 	deployedNames := map[string]string{}
 	for i, step := range p.Steps {
-		result, name := c.previewStep(p, i, deployedNames)
+		result, name := c.previewStep(p, i, reused, deployedNames)
 		if c.problem != "" {
 			return
 		}
@@ -56,20 +57,29 @@ func deployRank(ref plan.Ref) int {
 
 // previewStep returns the effect of step i, and the name that its object would have. The name is empty if it is
 // unknown.
-func (c *memberComparison) previewStep(p *plan.Plan, i int, deployedNames map[string]string) (diff.Result, string) {
+func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedNames map[string]string) (diff.Result,
+	string) {
 	step := p.Steps[i]
-	live, isLatestVersion, a := c.findLive(step)
-	if !a.ok() {
-		return c.failure(a, step.MayTouchSecret), ""
+	if versions := c.versions[step.Ref.Key()]; versions != nil && versions.failure != nil {
+		return *versions.failure, ""
+	}
+	ref, isSuperseded := c.selectVersion(step, reused[step.Ref.Key()])
+	var live plan.Object
+	if ref.Name != "" {
+		var result memberResult
+		if live, result = c.groups.getObject(c.ctx, c.member, newGet(ref)); !result.ok() {
+			return c.failure(result, step.MayTouchSecret), ""
+		}
 	}
 	step.Manifest = diff.Clone(step.Manifest)
 	diff.BindVersions(step.Manifest, live, func(kind, name string) string {
 		return deployedNames[plan.Ref{Kind: kind, Namespace: step.Ref.Namespace, Name: name}.Key()]
 	})
-	name := step.Ref.Name
-	if live != nil {
-		name = live.Ref().Name
+	name := ref.Name
+	if name != step.Ref.Name {
 		step.Manifest.NestedObject("metadata")["name"] = name
+	}
+	if live != nil {
 		diff.CopyPipelineFields(step.Manifest, live, c.trafficLabels(live))
 	}
 	op, err := deployOperation(step, live != nil)
@@ -77,7 +87,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, deployedNames map[st
 		return c.failure(memberResult{err: err}, step.MayTouchSecret), ""
 	}
 	expected, a := c.dryRun(op)
-	isReplaced := live != nil && (isLatestVersion || diff.HasStrategy(step.Manifest, "recreate"))
+	isReplaced := live != nil && (isSuperseded || diff.HasStrategy(step.Manifest, "recreate"))
 	if isReplaced && !a.ok() && !a.isDisconnected() {
 		// The update may have failed on an immutable field, so validate the manifest as a new object. The API server
 		// checks the name last.
@@ -90,29 +100,13 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, deployedNames map[st
 	}
 	r := manifestResult(step, live, expected, diff.Privileged)
 	switch {
-	case r.Action != diff.Updated:
-	case isLatestVersion:
-		r.Note = strings.TrimSuffix("new version; "+r.Note, "; ")
+	case isSuperseded && (r.Action == diff.Updated || r.Action == diff.Unchanged):
+		r.Action, r.Note = diff.Updated, strings.TrimSuffix("new version; "+r.Note, "; ")
 		name = step.Ref.Name + nextVersionSuffix
-	case isReplaced:
+	case isReplaced && r.Action == diff.Updated:
 		r.Action = diff.Recreated
 	}
 	return r, name
-}
-
-// findLive returns the object that a step would update or supersede, or nil. isLatestVersion is true if a change of the
-// manifest would create a new version instead of updating that object.
-func (c *memberComparison) findLive(step plan.Step) (live plan.Object, isLatestVersion bool, a memberResult) {
-	if step.Ref.Name == "" {
-		return nil, false, successResult(c.member)
-	}
-	if !diff.IsVersionedByDefault(step.Manifest) {
-		live, a = c.groups.getObject(c.ctx, c.member, newGet(step.Ref))
-		return live, false, a
-	}
-	objects, a := c.list(step.Ref.Kind, step.Ref.Namespace)
-	live, isReused := diff.SelectVersion(step.Manifest, objects)
-	return live, live != nil && !isReused, a
 }
 
 // trafficLabels returns the names of the labels that Clouddriver added to a live object to attach it to Services. If a

@@ -1,11 +1,19 @@
 package group
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -122,4 +130,116 @@ func TestDrift_ExplainsChangedValues(t *testing.T) {
 		expectSummary(t, report, "deployment n/web: 2 clusters: unchanged; "+
 			"1 cluster: template.image 2 → 1 [deployed with other values than the group has now] (shop-02)")
 	})
+}
+
+func TestDiffGroup_SelectsOneVersionForAllMembers(t *testing.T) {
+	for name, c := range map[string]struct{ deployed, large, want string }{
+		"same values":            {tagPlaceholder, "l", "unchanged: configMap n/a"},
+		"one value changes":      {tagPlaceholder, "xl", "2 clusters: updated [new version]"},
+		"literal to placeholder": {"s", "s", "3 clusters: updated [new version]"},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.setValues("s", "l")
+			w.deployVersion(t, c.deployed)
+			w.setValues("s", c.large)
+			report, err := w.groups().DiffGroup(t.Context(), "shops", []byte(configMap("a", tagPlaceholder)), "")
+			must.NoError(t, err)
+			expectText(t, strings.Join(report.Summary(), "\n"), c.want)
+			if isNew := w.deployVersion(t, tagPlaceholder) != "v000"; isNew != report.HasChanges {
+				t.Errorf("the deploy created a version: %t; the diff has changes: %t", isNew, report.HasChanges)
+			}
+		})
+	}
+}
+
+// largeListRunner answers lists slowly with a large response, and records the most bytes that were buffered at once.
+type largeListRunner struct {
+	call.Runner
+
+	mu                 sync.Mutex
+	buffered, maxBytes int
+}
+
+func (r *largeListRunner) add(n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.buffered += n
+	r.maxBytes = max(r.maxBytes, r.buffered)
+}
+
+func (r *largeListRunner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+	output io.Writer) (*linkv1.Outcome, error) {
+	buffer, isLimited := output.(*limitedBuffer)
+	if op.GetList() == nil || !isLimited {
+		return r.Runner.Run(ctx, account, op, mutation, output)
+	}
+	_, err := io.WriteString(output, `{"items":[]}`+strings.Repeat(" ", 3<<20))
+	r.add(buffer.buf.Len())
+	defer r.add(-buffer.buf.Len())
+	time.Sleep(time.Second)
+	return doneOutcome(), err
+}
+
+func TestDiffGroup_LimitsMemoryOfLists(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		for range 9 {
+			w.addMember()
+		}
+		g := w.groups()
+		runner := &largeListRunner{Runner: g.Runner}
+		g.Runner = runner
+		report, err := g.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
+		must.NoError(t, err)
+		expectText(t, strings.Join(report.Summary(), "\n"), "12 clusters: created")
+		if runner.maxBytes > 2*limits.ObjectBytes {
+			t.Errorf("buffered %d MiB at once", runner.maxBytes>>20)
+		}
+	})
+}
+
+func TestDiffGroup_WaitsForCapacity(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		g := w.groups()
+		time.AfterFunc(2*readTimeout, occupy(t, g, "shop-00"))
+		report, err := g.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
+		must.NoError(t, err)
+		expectText(t, strings.Join(report.Summary(), "\n"), "3 clusters: created")
+		time.Sleep(2 * readTimeout)
+	})
+}
+
+func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
+	for name, c := range map[string]struct {
+		deploy func(*testing.T, *fixture)
+		want   string
+	}{
+		"incomplete first rollout": {func(t *testing.T, w *fixture) {
+			expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "not healthy")
+		}, "deployment n/web: 3 clusters: unknown"},
+		"version with different plans": {func(t *testing.T, w *fixture) {
+			w.setValues("s", "l")
+			w.mustRollOut(t, deploy(applyCommand(versioned(workload("ReplicaSet", "api", "1"), "v000"))))
+			s := deploy()
+			s.planFor = func(member string) ([]command, error) {
+				return []command{applyCommand(versioned(workload("ReplicaSet", "api", member), "v001"))}, nil
+			}
+			w.mustRollOut(t, s)
+		}, "replicaSet n/api-v001: 3 clusters: unknown"},
+		"too many resources": {func(_ *testing.T, w *fixture) {
+			row := w.desired[[2]string{"shops", "configmap/n/a"}]
+			for i := range store.MaxGroupObjects - 1 {
+				w.desired[[2]string{"shops", fmt.Sprint(i)}] = row
+			}
+		}, "older resources"},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))))
+			c.deploy(t, w)
+			report, err := w.groups().Drift(t.Context(), "shops", nil)
+			must.NoError(t, err)
+			if expectText(t, strings.Join(report.Summary(), "\n"), c.want); !report.Incomplete {
+				t.Error("the report is complete")
+			}
+		})
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -76,9 +77,10 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		}
 	}
 	req.setSharedPlan(p, members, existing)
-	// An old plugin reads the source capacity from one member, whose replicas may come from a value.
-	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, usesSourceCapacity) {
-		err = errors.New("use-source-capacity with substitution needs a newer plugin; upgrade the plugin")
+	// An old plugin reads the source capacity and a Service's selector from one member, which may have its own values.
+	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, copiesLiveFields) {
+		err = errors.New("with substitution, traffic management and use-source-capacity need a newer plugin; " +
+			"upgrade the plugin")
 	} else {
 		err = g.substitute(ctx, &req, existing)
 	}
@@ -113,6 +115,11 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	outcome.Warnings = slices.Concat(outcome.Warnings, warnings, res.warnings)
 	_, _ = output.Write(printed) // A write error means that the caller has disconnected.
 	return outcome, nil
+}
+
+// copiesLiveFields reports whether Clouddriver has copied fields of live objects into a step's manifest.
+func copiesLiveFields(step plan.Step) bool {
+	return usesSourceCapacity(step) || len(diff.TrafficServices(step.Manifest)) > 0
 }
 
 // findRolloutToResume returns the rollout with the given ID if it belongs to the same group and command. It retries

@@ -29,7 +29,9 @@ type syncPlanner struct {
 	objects      []*desiredObject
 	outdatedKeys []string
 
-	mu sync.Mutex // guards desiredObject.stateByMember
+	mu sync.Mutex // guards busyErr and desiredObject.stateByMember
+	// busyErr is set if an operation got no capacity. The members that were read then do not represent the group.
+	busyErr error
 }
 
 // desiredObject is one object of the desired state.
@@ -85,6 +87,9 @@ func (g *Groups) planSync(ctx context.Context, group string, members, selected [
 		}
 		s.markModified(ctx, member, needed)
 	})
+	if s.busyErr != nil {
+		return nil, fmt.Errorf("group %q: %w", group, s.busyErr)
+	}
 	for _, o := range needed {
 		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.modified }
 		running := o.countMembers(isRunning)
@@ -163,7 +168,9 @@ func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []
 		var state memberObjectState
 		if err := s.groups.validateScope(ctx, member, o.plan); err != nil {
 			state.problem, state.skipped = err.Error(), true
-		} else if live, a := s.groups.getObject(ctx, member, newGet(o.step.Ref)); !a.ok() {
+		} else if live, a := s.groups.getObject(ctx, member, newGet(o.step.Ref)); s.recordIfBusy(a) {
+			return
+		} else if !a.ok() {
 			state.problem, state.disconnected = a.toProblem(nil, o.step.MayTouchSecret).Reason, a.isDisconnected()
 		} else {
 			fingerprint := live.Fingerprint()
@@ -179,8 +186,7 @@ func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []
 }
 
 // markModified marks the objects that were modified without an apply, for example by a rollback. It dry-runs the
-// desired
-// manifest and compares the result with the object in the cluster.
+// desired manifest and compares the result with the object in the cluster.
 func (s *syncPlanner) markModified(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		s.mu.Lock()
@@ -189,9 +195,10 @@ func (s *syncPlanner) markModified(ctx context.Context, member string, objects [
 		if state.appliedOp == nil || !o.step.Ref.IsController() && !o.step.Ref.HasKind("configMap", "secret") {
 			continue
 		}
-		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
-		a := s.groups.runOnMember(timeoutCtx, member, plan.AsDryRun(state.appliedOp), false)
-		cancel()
+		a := s.groups.runWithReadTimeout(ctx, member, plan.AsDryRun(state.appliedOp), newObjectBuffer())
+		if s.recordIfBusy(a) {
+			return
+		}
 		// Ignore a failed dry run, which occurs if the member is frozen or its webhooks reject dry runs. The last
 		// applied manifest alone then determines whether the object is in sync.
 		if expected, err := a.decodeObject(); a.ok() && err == nil &&
@@ -200,6 +207,17 @@ func (s *syncPlanner) markModified(ctx context.Context, member string, objects [
 			s.recordState(o, member, state)
 		}
 	}
+}
+
+// recordIfBusy reports whether an operation got no capacity, and makes the sync fail if so.
+func (s *syncPlanner) recordIfBusy(result memberResult) bool {
+	if !errors.Is(result.err, errBusy) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busyErr = result.err
+	return true
 }
 
 func (s *syncPlanner) recordState(o *desiredObject, member string, state memberObjectState) {

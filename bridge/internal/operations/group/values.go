@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,8 @@ import (
 const (
 	// maxSubstitutedBytes limits the total size of the distinct substituted manifests that one request keeps in memory.
 	maxSubstitutedBytes = 64 << 20
+	// maxSnapshotBytes limits the values that a rollout records, because each write to the journal includes them.
+	maxSnapshotBytes = 2 << 20
 )
 
 // planMembers returns the plan of each member for the given commands, with the member's current values if the group
@@ -68,6 +71,12 @@ func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *jo
 	current := func(member string) substitution.Lookup { return g.lookupFor(ctx, r.spec, member) }
 	if r.values == nil {
 		r.values = substitution.NewSnapshot(slices.Collect(maps.Keys(references)), members, current)
+		if encoded, err := json.Marshal(r.values); err != nil {
+			return err
+		} else if len(encoded) > maxSnapshotBytes {
+			return fmt.Errorf("the values that the manifests use exceed %d MiB for all members; "+
+				"use fewer or shorter values, or split the group", maxSnapshotBytes>>20)
+		}
 	}
 	size := 0
 	for _, member := range members {

@@ -240,3 +240,49 @@ func TestDesiredState_HasNoValuesOfAnyMember(t *testing.T) {
 		w.expectIdleSync(t, webKey)
 	})
 }
+
+// withTraffic returns a Deployment that Clouddriver has attached to the Service "front".
+func withTraffic(image string) command {
+	return applyCommand(strings.Replace(workload("Deployment", "web", image), `"metadata":{`,
+		`"metadata":{"annotations":{"traffic.spinnaker.io/load-balancers":"[\"service front\"]"},`, 1))
+}
+
+func TestDesiredState_HasNoValuesFromServiceSelector(t *testing.T) {
+	for selector, outdated := range map[string][]string{"s": nil, tagPlaceholder: {webKey}} {
+		runWithFixture(t, selector, func(t *testing.T, w *fixture) {
+			w.setValues("s", "s")
+			w.mustRollOut(t, deploy(applyCommand(`{"apiVersion":"v1","kind":"Service",`+
+				`"metadata":{"name":"front","namespace":"n"},"spec":{"selector":{"tag":"`+selector+`"}}}`)))
+			w.mustRollOut(t, deploy(withTraffic("1")))
+			w.expectIdleSync(t, outdated...)
+		})
+	}
+}
+
+func TestValues_OldPluginCannotCopyServiceSelector(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.setValues("s", "l")
+		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
+		_, problem := runOn(ctx, w.groups(), withTraffic("1").op(), true)
+		expectText(t, problem, "traffic management", "upgrade the plugin; nothing was changed")
+		w.expectWrites(t)
+	})
+}
+
+func TestValues_LimitsSizeOfSnapshot(t *testing.T) {
+	w := newFixture(8)
+	w.specs[0].Substitute = true
+	var text string
+	for _, member := range accountNames(w.accounts) {
+		values := groupspec.Values{}
+		text = ""
+		for i := range 100 {
+			values[fmt.Sprint("v", i)] = member + strings.Repeat("x", 4000)
+			text += fmt.Sprintf("((fairlead.values.v%d))", i)
+		}
+		w.specs[0].Overrides = append(w.specs[0].Overrides,
+			groupspec.Override{Accounts: []string{member}, Values: values})
+	}
+	expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", text)))), "exceed 2 MiB", "nothing was changed")
+	w.expectWrites(t)
+}

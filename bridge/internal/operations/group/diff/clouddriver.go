@@ -3,7 +3,6 @@ package diff
 import (
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -24,45 +23,6 @@ const (
 // HasStrategy reports whether a manifest enables one of Spinnaker's strategies, such as "recreate".
 func HasStrategy(manifest plan.Object, name string) bool {
 	return strings.EqualFold(manifest.Annotation("strategy.spinnaker.io/"+name), "true")
-}
-
-// IsVersionedByDefault reports whether Clouddriver appends a version to a manifest's name, unless the stage disables
-// versioning.
-func IsVersionedByDefault(manifest plan.Object) bool {
-	if manifest.Annotation("strategy.spinnaker.io/versioned") != "" {
-		return HasStrategy(manifest, "versioned")
-	}
-	return manifest.Ref().HasKind("configMap", "secret", "replicaSet", "pod")
-}
-
-// SelectVersion returns the object among objects that a versioned manifest corresponds to, or nil. isReused is true if
-// Clouddriver would deploy to that object instead of creating a version. Otherwise, the object is the latest version.
-func SelectVersion(manifest plan.Object, objects []plan.Object) (selected plan.Object, isReused bool) {
-	var unversioned, latest, matching plan.Object
-	name, latestVersion := manifest.Ref().Name, -1
-	for _, o := range objects {
-		base, version, isVersioned := o.Version()
-		switch {
-		case o.Ref().Name == name:
-			unversioned = o
-		case isVersioned && base == name:
-			if version > latestVersion {
-				latest, latestVersion = o, version
-			}
-			if applied := o.LastApplied(); matching == nil && applied != nil &&
-				Compare(applied.Content(), manifest.Content()).IsEmpty() {
-				matching = o
-			}
-		}
-	}
-	createdAt := func(o plan.Object) string { return o.NestedObject("metadata").StringField("creationTimestamp") }
-	switch {
-	case unversioned != nil && createdAt(unversioned) > createdAt(latest) && !HasStrategy(manifest, "versioned"):
-		return unversioned, true // The last deploy did not use versions.
-	case matching != nil:
-		return matching, true
-	}
-	return latest, false
 }
 
 // Clone returns a deep copy of an object.
@@ -150,77 +110,4 @@ func TrafficServices(live plan.Object) (names []string) {
 		}
 	}
 	return names
-}
-
-var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
-
-// BindVersions replaces the names of ConfigMaps, Secrets and scale targets in a manifest with versioned names.
-//
-// deployedName returns the name under which an object of the same deploy is applied, or "" for other objects. For
-// those, the manifest gets the version that the live object refers to, because an earlier stage may have supplied it.
-func BindVersions(manifest, live plan.Object, deployedName func(kind, name string) string) {
-	liveNames := map[[2]string]string{}
-	visitReferences(live, func(kind, name string) string {
-		if key := [2]string{kind, versionSuffixPattern.ReplaceAllString(name, "")}; liveNames[key] != key[1] {
-			liveNames[key] = name
-		}
-		return name
-	})
-	isFromPipeline := live.Annotation("artifact.spinnaker.io/type") != ""
-	visitReferences(manifest, func(kind, name string) string {
-		if deployed := deployedName(kind, name); deployed != "" {
-			return deployed
-		}
-		if bound := liveNames[[2]string{kind, name}]; bound != "" && isFromPipeline {
-			return bound
-		}
-		return name
-	})
-}
-
-// visitReferences replaces each name that Clouddriver can bind to a versioned object with the result of visit.
-func visitReferences(o plan.Object, visit func(kind, name string) string) {
-	replace := func(kind string, parent plan.Object, field string) {
-		if name := parent.StringField(field); name != "" {
-			parent[field] = visit(kind, name)
-		}
-	}
-	if target := o.NestedObject("spec", "scaleTargetRef"); o.Ref().HasKind("horizontalpodautoscaler") {
-		replace(plan.NormalizeKind(target.StringField("kind")), target, "name")
-	}
-	pod := o.NestedObject("spec", "template", "spec")
-	if ref := o.Ref(); ref.HasKind("cronJob") {
-		pod = o.NestedObject("spec", "jobTemplate", "spec", "template", "spec")
-	} else if !ref.IsController() && !ref.HasKind("job") {
-		return
-	}
-	for _, volume := range objectsIn(pod, "volumes") {
-		replace("configMap", volume.NestedObject("configMap"), "name")
-		replace("secret", volume.NestedObject("secret"), "secretName")
-		for _, source := range objectsIn(volume.NestedObject("projected"), "sources") {
-			replace("configMap", source.NestedObject("configMap"), "name")
-			replace("secret", source.NestedObject("secret"), "name")
-		}
-	}
-	for _, container := range append(objectsIn(pod, "containers"), objectsIn(pod, "initContainers")...) {
-		for _, variable := range objectsIn(container, "env") {
-			replace("configMap", variable.NestedObject("valueFrom", "configMapKeyRef"), "name")
-			replace("secret", variable.NestedObject("valueFrom", "secretKeyRef"), "name")
-		}
-		for _, source := range objectsIn(container, "envFrom") {
-			replace("configMap", source.NestedObject("configMapRef"), "name")
-			replace("secret", source.NestedObject("secretRef"), "name")
-		}
-	}
-}
-
-// objectsIn returns the objects in a list field.
-func objectsIn(parent plan.Object, field string) (objects []plan.Object) {
-	items, _ := parent[field].([]any)
-	for _, item := range items {
-		if o, isMap := item.(map[string]any); isMap {
-			objects = append(objects, o)
-		}
-	}
-	return objects
 }

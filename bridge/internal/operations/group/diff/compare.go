@@ -28,8 +28,8 @@ type field struct {
 	before, after any
 	// reordered is true if the field is a list whose items have a different order.
 	reordered bool
-	// manager is the field manager that set the value, if that is known.
-	manager string
+	// owner is the writer that set the value, if that is known.
+	owner fieldOwner
 }
 
 // IsEmpty reports whether the objects are equal.
@@ -58,7 +58,10 @@ type walker struct {
 	// zeroEqualsMissing is true if a zero value in the manifest matches a missing field. The API server omits most
 	// zero values.
 	zeroEqualsMissing bool
-	fields            []field
+	// wholeSelectors is true if a selector that the manifest sets must match as a whole, because an added label changes
+	// what it selects.
+	wholeSelectors bool
+	fields         []field
 }
 
 func (w *walker) add(p path, before, after any) {
@@ -78,6 +81,14 @@ func (w *walker) compare(p path, before, after any) {
 	afterList, afterIsList := after.([]any)
 	switch {
 	case w.partial && after == nil, w.zeroEqualsMissing && before == nil && isZero(after):
+	case w.partial && w.wholeSelectors && beforeIsMap && afterIsMap && isSelector(p):
+		beforeMap = maps.Clone(beforeMap)
+		if afterMap[argoRolloutsLabel] == nil {
+			delete(beforeMap, argoRolloutsLabel)
+		}
+		w.partial = false
+		w.compareMaps(p, beforeMap, afterMap)
+		w.partial = true
 	case beforeIsMap && afterIsMap, before == nil && len(afterMap) > 0, after == nil && len(beforeMap) > 0:
 		w.compareMaps(p, beforeMap, afterMap)
 	case (beforeIsList || before == nil) && (afterIsList || after == nil):
@@ -239,6 +250,13 @@ func isIgnored(p path) bool {
 			name == substitution.PositionsAnnotation
 	}
 	return false
+}
+
+// argoRolloutsLabel is the label that Argo Rollouts adds to the selector of a Service to switch its traffic.
+const argoRolloutsLabel = "rollouts-pod-template-hash"
+
+func isSelector(p path) bool {
+	return p.is("spec", "selector") || p.fieldFromEnd(0) == "podSelector" || p.fieldFromEnd(0) == "namespaceSelector"
 }
 
 func isScalar(value any) bool {

@@ -133,3 +133,21 @@ func TestDrift_CoversOnlyFieldsOfManifest(t *testing.T) {
 		})
 	}
 }
+
+func TestDrift_ComparesSelectorsAsWhole(t *testing.T) {
+	for _, c := range []struct{ manifest, live, want string }{
+		{"podSelector: {}", "podSelector: {}", ""},
+		{"podSelector: {}", "podSelector: {matchLabels: {app: a}}", "podSelector.matchLabels.app (none) → a"},
+		{"selector: {app: a}", "selector: {app: a, track: b}", "selector.track (none) → b"},
+		{"selector: {app: a}", "selector: {app: a, rollouts-pod-template-hash: b}", ""},
+		{"type: ClusterIP", "type: ClusterIP, selector: {app: a}", ""},
+	} {
+		const format = "{apiVersion: v1, kind: Service, spec: {%s}}"
+		manifest, live := decode(t, fmt.Sprintf(format, c.manifest)), decode(t, fmt.Sprintf(format, c.live))
+		// An apply keeps the keys that others have added, so the dry run returns the live object.
+		if got := describe(Drift(manifest, live, live), Privileged); got != c.want ||
+			MayHaveDrifted(manifest, live) != (c.want != "") {
+			t.Errorf("%s: got %q, want %q", c.live, got, c.want)
+		}
+	}
+}

@@ -30,8 +30,8 @@ func (c Comparison) Changes(audience Audience) []Change {
 	changes := make([]Change, len(c.fields))
 	for i, f := range c.fields {
 		change := Change{Path: f.path.String(), Field: f.path.shortName(), Type: f.changeType()}
-		if f.manager != "" {
-			change.Manager = formatText(truncate.Text(f.manager, maxSegmentLength))
+		if f.owner.manager != "" {
+			change.Manager = formatText(truncate.Text(f.owner.manager, maxSegmentLength))
 		}
 		switch {
 		case f.reordered:

@@ -13,7 +13,7 @@ import (
 // MayHaveDrifted reports whether a live object lacks a literal value of a manifest. If it does not, the object has not
 // drifted, and no dry run is needed.
 func MayHaveDrifted(manifest, live plan.Object) bool {
-	w := walker{partial: true}
+	w := walker{partial: true, wholeSelectors: true}
 	w.compareMaps(nil, live, withEncodedStringData(manifest))
 	return len(w.fields) > 0
 }
@@ -23,7 +23,8 @@ func MayHaveDrifted(manifest, live plan.Object) bool {
 // dryRun is the result of applying the manifest again, or nil. It replaces the manifest's values with the values that
 // defaults and mutating webhooks turn them into. If the live object has managedFields, the result names the managers.
 func Drift(manifest, dryRun, live plan.Object) Comparison {
-	w, want := walker{partial: true, zeroEqualsMissing: dryRun == nil}, map[string]any(withEncodedStringData(manifest))
+	w := walker{partial: true, wholeSelectors: true, zeroEqualsMissing: dryRun == nil}
+	want := map[string]any(withEncodedStringData(manifest))
 	if dryRun != nil {
 		want = projectMap(want, dryRun)
 	}
@@ -31,7 +32,7 @@ func Drift(manifest, dryRun, live plan.Object) Comparison {
 	owners := parseManagedFields(live)
 	for i, f := range w.fields {
 		if w.fields[i].before, w.fields[i].after = f.after, f.before; f.before != nil {
-			w.fields[i].manager = owners.managerOf(f.path)
+			w.fields[i].owner = owners.ownerOf(f.path)
 		}
 	}
 	return Comparison{before: manifest, after: live, fields: w.fields}
@@ -42,10 +43,10 @@ func Drift(manifest, dryRun, live plan.Object) Comparison {
 // not repeat that change if the webhook applies only to new objects. Call this only if the last applied manifest is the
 // deployed manifest.
 func (c Comparison) WithoutAdmissionChanges() Comparison {
-	applier := parseManagedFields(c.after).managerOf(
+	applier := parseManagedFields(c.after).ownerOf(
 		path{{name: "metadata"}, {name: "annotations"}, {name: plan.LastAppliedAnnotation}})
 	c.fields = slices.DeleteFunc(slices.Clone(c.fields), func(f field) bool {
-		return applier != "" && f.manager == applier
+		return applier.manager != "" && f.owner == applier
 	})
 	return c
 }

@@ -19,17 +19,23 @@ func parseManagedFields(o plan.Object) (entries managedFields) {
 	return entries
 }
 
-// managerOf returns the manager that owns an existing value, or "" if that is unknown. Of several owners, it returns
-// the one with the most specific entry, and then the one that wrote last.
-func (m managedFields) managerOf(p path) (manager string) {
+// fieldOwner identifies an entry of managedFields. The manager's name is not enough: a server-side apply,
+// "kubectl scale" and "kubectl rollout undo" are all recorded as "kubectl".
+type fieldOwner struct{ manager, operation, subresource string }
+
+// ownerOf returns the owner of an existing value, or the zero fieldOwner if that is unknown. Of several owners, it
+// returns the one with the most specific entry, and then the one that wrote last.
+func (m managedFields) ownerOf(p path) (owner fieldOwner) {
 	bestDepth, bestTime := 0, ""
 	for _, entry := range m {
 		depth, time := ownedDepth(entry.NestedObject("fieldsV1"), p), entry.StringField("time")
 		if depth > bestDepth || depth > 0 && depth == bestDepth && time > bestTime {
-			manager, bestDepth, bestTime = entry.StringField("manager"), depth, time
+			bestDepth, bestTime = depth, time
+			owner = fieldOwner{manager: entry.StringField("manager"), operation: entry.StringField("operation"),
+				subresource: entry.StringField("subresource")}
 		}
 	}
-	return manager
+	return owner
 }
 
 // ownedDepth returns the length of the prefix of a path that a field set owns as a whole, or 0 if there is none.

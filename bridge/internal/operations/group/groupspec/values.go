@@ -61,14 +61,14 @@ type MemberValue struct {
 	Type ValueType
 	// Source is the setting that provides the value: "values" or an override, such as "overrides[2]".
 	Source string
-	// SelectedByLabels is true if the value comes from an override that does not restrict account names. Any member can
+	// SelectedByLabels is true if the value comes from an override that does not assign it by name. Other members can
 	// obtain such a value, because agents declare their own labels.
 	SelectedByLabels bool
 }
 
-// ValuesFor returns the values of a member, by name. Overrides that restrict account names take precedence over
-// overrides that select only by labels, so that a label never displaces a value that is assigned by name. Among
-// overrides of the same sort, the last one takes precedence.
+// ValuesFor returns the values of a member, by name. Overrides that assign values by name take precedence over the
+// other overrides, so that a label never displaces a value that is assigned by name. Among overrides of the same sort,
+// the last one takes precedence.
 func (s *Spec) ValuesFor(account string, accountLabels map[string]string) map[string]MemberValue {
 	resolved := map[string]MemberValue{}
 	set := func(values Values, source string, byLabels bool) {
@@ -81,7 +81,7 @@ func (s *Spec) ValuesFor(account string, accountLabels map[string]string) map[st
 	set(s.Values, "values", false)
 	for _, byLabels := range []bool{true, false} {
 		for i, o := range s.Overrides {
-			if o.restrictsNames() != byLabels && o.Matches(account, accountLabels) {
+			if o.assignsByName() != byLabels && o.Matches(account, accountLabels) {
 				set(o.Values, overrideKey(i), byLabels)
 			}
 		}
@@ -133,10 +133,13 @@ func (o *Override) matchesAny(labelsByMember map[string]map[string]string) bool 
 	return false
 }
 
-// restrictsNames reports whether the override applies only to certain account names. The pattern "*" is no restriction.
-func (o *Override) restrictsNames() bool {
-	return len(o.Accounts) > 0 &&
-		!slices.ContainsFunc(o.Accounts, func(pattern string) bool { return strings.Trim(pattern, "*") == "" })
+// assignsByName reports whether the override applies only to certain account names. The pattern "*" is no restriction.
+// Together with labels, no pattern with a wildcard is one, because every account that it matches can declare the
+// labels.
+func (o *Override) assignsByName() bool {
+	return len(o.Accounts) > 0 && !slices.ContainsFunc(o.Accounts, func(pattern string) bool {
+		return strings.Trim(pattern, "*") == "" || len(o.Labels) > 0 && strings.Contains(pattern, "*")
+	})
 }
 
 func (o *Override) describeSelector() string {

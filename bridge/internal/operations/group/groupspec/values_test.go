@@ -14,6 +14,7 @@ func TestValuesFor_NamesTakePrecedenceOverLabels(t *testing.T) {
 		{Accounts: []string{"both"}, Labels: large, Values: Values{"a": "both"}},
 		{Accounts: []string{"*"}, Labels: large, Values: Values{"a": "large"}},
 		{Labels: eu, Values: Values{"a": "eu"}},
+		{Accounts: []string{"na*"}, Labels: large, Values: Values{"a": "pattern"}},
 	}}
 	for _, c := range []struct {
 		account string
@@ -24,6 +25,7 @@ func TestValuesFor_NamesTakePrecedenceOverLabels(t *testing.T) {
 		{"other", large, "large overrides[2] true"},
 		{"other", map[string]string{"tier": "large", "region": "eu"}, "eu overrides[3] true"},
 		{"named", large, "name overrides[0] false"},
+		{"nameless", large, "pattern overrides[4] true"},
 		{"both", large, "both overrides[1] false"},
 		{"both", nil, "default values false"},
 	} {

@@ -162,8 +162,8 @@ func (s *site) render(lookup Lookup) (element any, spans []span, err error) {
 			}
 		}
 		if s.inSecret && value.SelectedByLabels {
-			return nil, nil, fmt.Errorf(`%s is in a Secret and needs an override with "accounts", `+
-				"but gets its value from an override that selects only by labels", part.source)
+			return nil, nil, fmt.Errorf(`%s is in a Secret, but gets its value from an override that selects by labels; `+
+				`use an override with "accounts" and no "labels", or with exact account names`, part.source)
 		}
 		if part.source != part.text {
 			spans = append(spans, span{Start: text.Len(), End: text.Len() + len(value.Text),

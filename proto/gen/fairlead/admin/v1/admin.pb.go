@@ -7529,7 +7529,7 @@ func (x *SyncGroupRequest) GetDryRun() bool {
 
 type SyncGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of objects in the group's desired state: at most 1,000, from the last 90 days.
+	// The number of objects in the group's desired state: at most 1,000.
 	Objects uint32 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
 	// The objects that have since changed in another way, such as by a patch or a stopped rollout. The sync skips them,
 	// so deploy them again.
