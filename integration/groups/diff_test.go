@@ -106,7 +106,7 @@ func testPreview(t *testing.T, x terminal, name string) {
 	x.expect(t, strings.Replace(shopManifests, "replicas: 2", "replicas: -1", 1), diff, 6,
 		"3 clusters: not checked:", "must be greater than or equal to 0")
 	x.expect(t, shopManifests, "diff "+last+" -n "+name+" -f -", 1, "1 cluster: replicas 6 → 2")
-	x.expect(t, shopManifests, "diff nobody -f -", 5, `account "nobody" not found`)
+	x.expect(t, shopManifests, "diff nobody -f -", 5, `account or group "nobody" not found`)
 	x.expect(t, strings.Replace(shopManifests, ".account", ".acount", 1), diff, 2, "acount")
 
 	x.deploy(t, name, changed)

@@ -108,9 +108,8 @@ func (s *Store) UpdateGroup(ctx context.Context, g Group, previous string) error
 }
 
 // DeleteGroup deletes a group with its stored manifests and previous states. It returns ErrGroupChanged if the stored
-// definition differs from previous.
-// It returns ErrRolloutRunning during a rollout, which would keep changing the members although the
-// group could no longer be addressed to abort it. The check uses the index state_seen_idx.
+// definition differs from previous. It returns ErrRolloutRunning during a rollout, which would keep changing the
+// members although the group could no longer be addressed to abort it. The check uses the index state_seen_idx.
 func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		if err := lockGroupDefinition(ctx, tx, name, previous); err != nil {

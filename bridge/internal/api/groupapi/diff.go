@@ -29,7 +29,7 @@ func (g *GroupsHandler) DiffManifests(ctx context.Context,
 			return nil, err
 		case !isGroup && complete:
 			return nil, connect.NewError(connect.CodeNotFound,
-				fmt.Errorf(`account %q not found; run "fairlead account list" to see all accounts`, name))
+				fmt.Errorf(`account or group %q not found; run "fairlead account list" or "fairlead group list"`, name))
 		case !isGroup:
 			return nil, respond.Unavailable(errors.New("the bridge has not loaded all accounts yet"))
 		}

@@ -28,14 +28,14 @@ const (
 	defaultAccountOperations, agentOperations = 64, 256
 	// Each queue may use a share of the limits of the bridge, an agent and an account. A share of 4 means a quarter.
 	operationShare, watchShare, rollbackShare = 4, 4, 8
-	// maxStartingOperations and operationStartPeriod are admission.Limits.Starting and StartPeriod. However slow the
+	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
+	// the
 	// clusters are, they allow 640 operations per second.
-	maxStartingOperations, operationStartPeriod = 32, 50 * time.Millisecond
+	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
 	// operationQueueTimeout is how long an operation waits for capacity.
 	operationQueueTimeout = 10 * time.Minute
 	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
-	// to
-	// verify the earlier waves again.
+	// to verify the earlier waves again.
 	applyQueueTimeout = 5 * time.Second
 	// maxConcurrentSaves and maxConcurrentHeartbeats limit the database connections that rollouts use for their
 	// journals.
@@ -72,11 +72,11 @@ type shareQueue struct {
 }
 
 func newCapacity(registry prometheus.Registerer) *capacity {
-	applies := admission.NewQueue(admission.Limits{Total: applyShareOf(limits.Operations / operationShare),
-		PerAgent: applyShareOf(agentOperations / operationShare)})
+	applies := admission.NewQueue(admission.Limits{MaxTotal: applyShareOf(limits.Operations / operationShare),
+		MaxPerAgent: applyShareOf(agentOperations / operationShare)})
 	newQueue := func(name string, share, starting int, upstream *admission.Queue) shareQueue {
-		q := admission.NewQueue(admission.Limits{Total: limits.Operations / share, PerAgent: agentOperations / share,
-			Starting: starting, StartPeriod: operationStartPeriod})
+		q := admission.NewQueue(admission.Limits{MaxTotal: limits.Operations / share,
+			MaxPerAgent: agentOperations / share, MaxStarting: starting, StartTimeout: operationStartTimeout})
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace:   "fairlead",
 			Subsystem:   "bridge",

@@ -106,9 +106,9 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 	return report, nil
 }
 
-// failure returns the unknown result for a failed operation. If no later operation can succeed either, it also sets
+// recordFailure returns the unknown result for a failed operation. If no later operation can succeed either, it sets
 // c.problem. If secret is true, the result omits the cluster's message.
-func (c *memberComparison) failure(a memberResult, secret bool) diff.Result {
+func (c *memberComparison) recordFailure(a memberResult, secret bool) diff.Result {
 	r := diff.Result{Action: diff.Unknown, Note: a.errorMessage(nil)}
 	switch failures := a.outcome.GetFailures(); {
 	case c.ctx.Err() != nil:

@@ -29,7 +29,7 @@
 // capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
 // read can skip.
 // Reads start in read.go, read_health.go and planning.go. preview.go ("fairlead diff") and drift_check.go compare
-// manifests with live objects without starting a rollout.
+// manifests with live objects without starting a rollout. They share comparison.go and comparison_list.go.
 //
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
@@ -43,7 +43,7 @@
 //     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.
 //   - A member that fails or is skipped in one stage is excluded from the later stages of the same pipeline execution.
 //   - An object's desired state is marked as outdated before the first member changes, and it is replaced only after
-//     the rollout has succeeded.
+//     the rollout has succeeded. A new object is added as outdated, so a drift check reports it as not checked.
 //   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.

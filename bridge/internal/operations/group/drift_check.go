@@ -145,7 +145,7 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 	live, a := c.groups.getObject(c.ctx, c.member, get)
 	switch {
 	case !a.ok():
-		return c.failure(a, step.MayTouchSecret)
+		return c.recordFailure(a, step.MayTouchSecret)
 	case live == nil:
 		return diff.Result{Action: diff.Missing}
 	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
@@ -153,7 +153,7 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 	}
 	manifest, a := c.withoutControlledFields(o, step, live)
 	if !a.ok() {
-		return c.failure(a, false)
+		return c.recordFailure(a, false)
 	}
 	if !diff.MayHaveDrifted(manifest, live) {
 		return diff.Result{Action: diff.Unchanged}
@@ -163,11 +163,11 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 		apply.ForceConflicts = true // A field that has drifted belongs to another manager.
 	}
 	if op, err = plan.WithManifest(op, manifest); err != nil {
-		return c.failure(memberResult{err: err}, step.MayTouchSecret)
+		return c.recordFailure(memberResult{err: err}, step.MayTouchSecret)
 	}
 	expected, a := c.dryRun(op)
 	if a.isDisconnected() || c.ctx.Err() != nil {
-		return c.failure(a, step.MayTouchSecret)
+		return c.recordFailure(a, step.MayTouchSecret)
 	}
 	drift, wasApplied := diff.Drift(manifest, expected, live), o.wasAppliedTo(live, step.Manifest)
 	if wasApplied && live.LastApplied() != nil {

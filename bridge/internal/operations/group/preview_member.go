@@ -68,7 +68,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 	if ref.Name != "" {
 		var result memberResult
 		if live, result = c.groups.getObject(c.ctx, c.member, newGet(ref)); !result.ok() {
-			return c.failure(result, step.MayTouchSecret), ""
+			return c.recordFailure(result, step.MayTouchSecret), ""
 		}
 	}
 	step.Manifest = diff.Clone(step.Manifest)
@@ -84,7 +84,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 	}
 	op, err := deployOperation(step, live != nil)
 	if err != nil {
-		return c.failure(memberResult{err: err}, step.MayTouchSecret), ""
+		return c.recordFailure(memberResult{err: err}, step.MayTouchSecret), ""
 	}
 	expected, a := c.dryRun(op)
 	isReplaced := live != nil && (isSuperseded || diff.HasStrategy(step.Manifest, "recreate"))
@@ -96,7 +96,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		}
 	}
 	if !a.ok() && !a.isDryRunUnsupported() && !dependsOnEarlierStep(p, i, a, c.results) {
-		return c.failure(a, step.MayTouchSecret), name
+		return c.recordFailure(a, step.MayTouchSecret), name
 	}
 	r := manifestResult(step, live, expected, diff.Privileged)
 	switch {

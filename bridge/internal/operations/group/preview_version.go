@@ -51,7 +51,7 @@ func (c *memberComparison) surveyVersions(survey *versionSurvey, p *plan.Plan) {
 			continue
 		}
 		for _, step := range steps {
-			failure := c.failure(result, step.MayTouchSecret)
+			failure := c.recordFailure(result, step.MayTouchSecret)
 			c.versions[step.Ref.Key()].failure = &failure
 		}
 		if c.problem != "" {

@@ -71,7 +71,7 @@ func (g *Groups) readRemainingMembers(ctx context.Context, deadline time.Time, r
 	remaining := members
 	// Ignore a known response from a member that this pipeline excludes.
 	if slices.Contains(members, known.result.member) {
-		remaining, found = withoutExcluded(members, nameSet(known.members)), []memberResult{known.result}
+		remaining, found = withoutNames(members, known.members), []memberResult{known.result}
 	}
 	results := make([]memberResult, len(remaining))
 	forEachMember(remaining, func(i int, member string) {

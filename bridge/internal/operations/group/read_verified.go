@@ -22,8 +22,7 @@ import (
 
 const (
 	// verifiedRolloutTTL is how long after the end of a rollout a pipeline may rely on its health checks. Reads outside
-	// a
-	// pipeline only display a status, so they have no such limit.
+	// a pipeline only display a status, so they have no such limit.
 	verifiedRolloutTTL = time.Minute
 	// verificationTimeout limits the database queries of one read. After that time, every member is read live.
 	verificationTimeout = 5 * time.Second
@@ -142,14 +141,14 @@ func (g *Groups) membersForList(ctx context.Context, group string, members []str
 	if len(verified) == 0 {
 		return members
 	}
-	return withoutExcluded(members, nameSet(verified[1:]))
+	return withoutNames(members, verified[1:])
 }
 
-// nameSet returns names in the form that withoutExcluded takes.
-func nameSet(names []string) map[string]string {
-	set := make(map[string]string, len(names))
-	for _, name := range names {
-		set[name] = ""
+// withoutNames returns the names that are not in omitted.
+func withoutNames(names, omitted []string) []string {
+	isOmitted := make(map[string]bool, len(omitted))
+	for _, name := range omitted {
+		isOmitted[name] = true
 	}
-	return set
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isOmitted[name] })
 }

@@ -134,7 +134,7 @@ func (e *execution) updateJournalRow(ctx context.Context, state rollout.State) (
 	return owned, err
 }
 
-// encodeJournalRow encodes state and e.detail into e.row.
+// encodeJournalRow encodes state and e.detail into e.journalRow.
 func (e *execution) encodeJournalRow(state rollout.State) error {
 	summary := newRolloutSummary(e.spec.Name, state, e.excludedMembers)
 	summary.Diff = e.diff.report

@@ -3,11 +3,10 @@
 //
 // Invariants:
 //   - A request waits instead of being rejected, until its context is done. Each waiting request is a blocked caller,
-//     so
-//     the callers bound the length of a queue.
+//     so the callers bound the length of a queue.
 //   - Flows take turns. A flow with many requests cannot delay another flow by more than one request per turn.
 //   - A request that waits for its account or its agent blocks no other request.
-//   - A slow cluster cannot slow down the others for longer than Limits.StartPeriod per request.
+//   - A slow cluster cannot slow down the others for longer than Limits.StartTimeout per request.
 package admission
 
 import (
@@ -20,16 +19,18 @@ import (
 
 // Limits are the limits of one Queue.
 type Limits struct {
-	// Total limits the admitted requests.
-	Total int
-	// PerAgent limits the admitted requests of one agent. It does not apply to an account that has no admitted request,
+	// MaxTotal limits the admitted requests.
+	MaxTotal int
+	// MaxPerAgent limits the admitted requests of one agent. It does not apply to an account that has no admitted
+	// request,
 	// so that an unresponsive cluster cannot block the agent's other accounts. Agents make the same exception.
-	PerAgent int
-	// Starting limits the requests that were admitted less than StartPeriod ago. Requests that end quickly are bound by
+	MaxPerAgent int
+	// MaxStarting limits the requests that were admitted less than StartTimeout ago. Requests that end quickly are
+	// bound by
 	// the CPU, and running more of them at once only delays all other work. A request that takes longer is waiting for
 	// its cluster, so it no longer counts. Zero means no limit.
-	Starting    int
-	StartPeriod time.Duration
+	MaxStarting  int
+	StartTimeout time.Duration
 }
 
 // Request asks for permission to run an operation.
@@ -120,19 +121,19 @@ func (q *Queue) admitOrEnqueue(t *ticket) (admitted bool) {
 }
 
 func (q *Queue) hasRoom() bool {
-	return q.admitted < q.limits.Total && (q.limits.Starting == 0 || q.starting < q.limits.Starting)
+	return q.admitted < q.limits.MaxTotal && (q.limits.MaxStarting == 0 || q.starting < q.limits.MaxStarting)
 }
 
 func (q *Queue) hasRoomFor(t *ticket) bool {
 	n := q.byAccount[t.Account]
-	return n == 0 || n < t.MaxPerAccount && (t.Agent == "" || q.byAgent[t.Agent] < q.limits.PerAgent)
+	return n == 0 || n < t.MaxPerAccount && (t.Agent == "" || q.byAgent[t.Agent] < q.limits.MaxPerAgent)
 }
 
 func (q *Queue) admit(t *ticket) {
 	q.count(t, 1)
-	if q.limits.Starting > 0 {
+	if q.limits.MaxStarting > 0 {
 		q.starting++
-		t.isStarting, t.startTimer = true, time.AfterFunc(q.limits.StartPeriod, func() {
+		t.isStarting, t.startTimer = true, time.AfterFunc(q.limits.StartTimeout, func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
 			q.endStart(t)

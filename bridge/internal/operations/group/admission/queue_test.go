@@ -57,7 +57,7 @@ func (h *harness) expect(want string, waiting int) {
 }
 
 func TestQueue_FlowsTakeTurns(t *testing.T) {
-	withQueue(t, Limits{Total: 1, PerAgent: 9}, func(h *harness) {
+	withQueue(t, Limits{MaxTotal: 1, MaxPerAgent: 9}, func(h *harness) {
 		h.request(h.t.Context(), "axp", "axq", "axr", "axs", "bxp", "bxq", "cxp")
 		h.release("axp", "axq", "bxp", "cxp", "axr", "bxq", "axs")
 		h.expect("axp axq bxp cxp axr bxq axs", 0)
@@ -68,7 +68,7 @@ func TestQueue_FlowsTakeTurns(t *testing.T) {
 }
 
 func TestQueue_FullAccountBlocksNoOtherAccount(t *testing.T) {
-	withQueue(t, Limits{Total: 3, PerAgent: 9}, func(h *harness) {
+	withQueue(t, Limits{MaxTotal: 3, MaxPerAgent: 9}, func(h *harness) {
 		h.request(h.t.Context(), "axp1", "axp2", "axp3", "axq", "axr")
 		h.expect("axp1 axp2 axq", 2)
 		h.release("axq", "axp1")
@@ -77,7 +77,7 @@ func TestQueue_FullAccountBlocksNoOtherAccount(t *testing.T) {
 }
 
 func TestQueue_FullAgentStillAdmitsIdleAccount(t *testing.T) {
-	withQueue(t, Limits{Total: 9, PerAgent: 2}, func(h *harness) {
+	withQueue(t, Limits{MaxTotal: 9, MaxPerAgent: 2}, func(h *harness) {
 		h.request(h.t.Context(), "axp1", "axp2", "axq1", "axq2", "ayp1", "ayp2")
 		h.expect("axp1 axp2 axq1 ayp1 ayp2", 1)
 		h.release("axp1", "axp2")
@@ -86,7 +86,7 @@ func TestQueue_FullAgentStillAdmitsIdleAccount(t *testing.T) {
 }
 
 func TestQueue_SlowRequestsStopCountingAsStarting(t *testing.T) {
-	withQueue(t, Limits{Total: 3, PerAgent: 9, Starting: 1, StartPeriod: time.Second}, func(h *harness) {
+	withQueue(t, Limits{MaxTotal: 3, MaxPerAgent: 9, MaxStarting: 1, StartTimeout: time.Second}, func(h *harness) {
 		h.request(h.t.Context(), "axp", "axq", "axr", "axs", "axt")
 		h.release("axp")
 		h.expect("axp axq", 3)
@@ -98,7 +98,7 @@ func TestQueue_SlowRequestsStopCountingAsStarting(t *testing.T) {
 }
 
 func TestQueue_CanceledRequestLeavesQueue(t *testing.T) {
-	withQueue(t, Limits{Total: 1, PerAgent: 9}, func(h *harness) {
+	withQueue(t, Limits{MaxTotal: 1, MaxPerAgent: 9}, func(h *harness) {
 		ctx, cancel := context.WithCancel(h.t.Context())
 		h.request(ctx, "axp", "axq", "bxq")
 		h.request(h.t.Context(), "axr", "axs")

@@ -2,7 +2,6 @@ package diff
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -23,30 +22,6 @@ const (
 // HasStrategy reports whether a manifest enables one of Spinnaker's strategies, such as "recreate".
 func HasStrategy(manifest plan.Object, name string) bool {
 	return strings.EqualFold(manifest.Annotation("strategy.spinnaker.io/"+name), "true")
-}
-
-// Clone returns a deep copy of an object.
-func Clone(o plan.Object) plan.Object {
-	clone, _ := cloneValue(map[string]any(o)).(map[string]any)
-	return clone
-}
-
-func cloneValue(value any) any {
-	switch value := value.(type) {
-	case map[string]any:
-		clone := maps.Clone(value)
-		for name, child := range value {
-			clone[name] = cloneValue(child)
-		}
-		return clone
-	case []any:
-		clone := slices.Clone(value)
-		for i, item := range value {
-			clone[i] = cloneValue(item)
-		}
-		return clone
-	}
-	return value
 }
 
 // CopyPipelineFields copies the annotations, the labels and the source capacity that Clouddriver set on a live object

@@ -5,8 +5,8 @@
 // fields into text for an Audience (visibility.go). A Collector (fold.go) merges the clusters that have the same
 // changes into a Report (report.go), which format.go prints and api.go converts for the admin API.
 //
-// Three files prepare a comparison: predict.go computes the result of a patch or a scale, clouddriver.go changes a
-// manifest as a pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
+// Four files prepare a comparison: predict.go computes the result of a patch or a scale, clouddriver.go and versions.go
+// change a manifest as a pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
 //
 // Invariants:
 //   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from
