@@ -37,6 +37,52 @@ type PreviousState struct {
 	Encrypted       []byte
 }
 
+var (
+	putPreviousStatesStmt = statement{
+		name: "put previous states", indexName: "PRIMARY",
+		text: `INSERT INTO {table} (id, account, part, grp, writer, pending, size, sealed, created)
+ VALUES {list} ON DUPLICATE KEY UPDATE size = IF(writer = VALUES(writer), VALUES(size), size),
+ sealed = IF(writer = VALUES(writer), VALUES(sealed), sealed)`,
+	}
+	previousStatesStmt = statement{
+		name: "previous states", indexName: "PRIMARY",
+		text: `SELECT part, grp, sealed FROM fairlead_group_previous WHERE id = ? AND account = ?
+ ORDER BY part`,
+	}
+	previousStatesSizeStmt = statement{
+		name: "size of previous states", indexName: "created_size_idx",
+		text: `SELECT COALESCE(SUM(size), 0) FROM fairlead_group_previous`,
+	}
+	oldestPreviousStatesStmt = statement{
+		name: "oldest previous states", indexName: "created_size_idx",
+		text: `SELECT created, size, created < ` + nowExpression + ` - ? FROM fairlead_group_previous
+ WHERE created < ` + nowExpression + ` - ? ORDER BY created LIMIT ?`,
+	}
+	prunePreviousStatesStmt = statement{
+		name: "prune previous states", indexName: "created_size_idx",
+		text: `DELETE FROM fairlead_group_previous WHERE created <= ?`,
+	}
+	deletePreviousStatesStmt = statement{
+		name: "delete previous states", indexName: "pending_grp_idx",
+		text: `DELETE FROM fairlead_group_previous WHERE pending IN (0, 1) AND grp = ?`,
+	}
+	previousStatePageStmt = statement{
+		name: "page of previous states", indexName: "PRIMARY",
+		text: `SELECT id, account, part, IF(size <= ?, sealed, NULL) FROM fairlead_group_previous
+ WHERE id > ? OR id = ? AND (account > ? OR account = ? AND part > ?) ORDER BY id, account, part LIMIT ?`,
+	}
+	previousStateContentStmt = statement{
+		name: "content of previous state", indexName: "PRIMARY",
+		text: `SELECT sealed FROM fairlead_group_previous
+ WHERE id = ? AND account = ? AND part = ?`,
+	}
+	replacePreviousStateStmt = statement{
+		name: "replace previous state", indexName: "PRIMARY",
+		text: `UPDATE fairlead_group_previous SET sealed = ?
+ WHERE id = ? AND account = ? AND part = ? AND sealed = ?`,
+	}
+)
+
 // SecretName returns the name under which the row's content is encrypted.
 func (p PreviousState) SecretName() string {
 	return PreviousStateSecretPrefix + strconv.Itoa(int(p.Part)) + "/" + p.Account + "/" + p.RolloutID
@@ -49,11 +95,9 @@ func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) e
 		args = append(args, p.RolloutID, p.Account, int(p.Part), p.Group, p.Writer, p.RollbackPending,
 			len(p.Encrypted)+previousStateRowOverhead, p.Encrypted)
 	}
-	insert := statement{text: `INSERT INTO {table} (id, account, part, grp, writer, pending, size, sealed, created)
- VALUES {list} ON DUPLICATE KEY UPDATE size = IF(writer = VALUES(writer), VALUES(size), size),
- sealed = IF(writer = VALUES(writer), VALUES(sealed), sealed)`}
 	_, err := s.db.ExecContext(ctx,
-		insert.render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)), args...)
+		putPreviousStatesStmt.render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)),
+		args...)
 	if err != nil {
 		return fmt.Errorf("cannot store the previous state: %w", err)
 	}
@@ -62,8 +106,7 @@ func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) e
 
 // PreviousStates returns the rows of one account in a rollout, ordered by part. The query uses the primary key.
 func (s *Store) PreviousStates(ctx context.Context, id, account string) (list []PreviousState, err error) {
-	err = s.eachRow(ctx, `SELECT part, grp, sealed FROM fairlead_group_previous WHERE id = ? AND account = ?
- ORDER BY part`, []any{id, account}, func(rows *sql.Rows) error {
+	err = s.eachRow(ctx, previousStatesStmt.text, []any{id, account}, func(rows *sql.Rows) error {
 		p := PreviousState{RolloutID: id, Account: account}
 		err := rows.Scan(&p.Part, &p.Group, &p.Encrypted)
 		list = append(list, p)
@@ -80,12 +123,11 @@ func (s *Store) PreviousStates(ctx context.Context, id, account string) (list []
 func (s *Store) PrunePreviousStates(ctx context.Context, minAge, maxAge time.Duration, maxBytes int64) error {
 	const batchRows = 1000
 	var total int64
-	err := s.db.QueryRowContext(ctx, `SELECT COALESCE(SUM(size), 0) FROM fairlead_group_previous`).Scan(&total)
+	err := s.db.QueryRowContext(ctx, previousStatesSizeStmt.text).Scan(&total)
 	for err == nil {
 		// Select the oldest rows that must be deleted, and delete up to the time of the last one.
 		var last int64
-		err = s.eachRow(ctx, `SELECT created, size, created < `+nowExpression+` - ? FROM fairlead_group_previous
- WHERE created < `+nowExpression+` - ? ORDER BY created LIMIT ?`,
+		err = s.eachRow(ctx, oldestPreviousStatesStmt.text,
 			[]any{maxAge.Milliseconds(), minAge.Milliseconds(), batchRows}, func(rows *sql.Rows) error {
 				var created, size int64
 				var expired bool
@@ -98,7 +140,7 @@ func (s *Store) PrunePreviousStates(ctx context.Context, minAge, maxAge time.Dur
 		if err != nil || last == 0 {
 			break
 		}
-		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_group_previous WHERE created <= ?`, last)
+		_, err = s.db.ExecContext(ctx, prunePreviousStatesStmt.text, last)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot delete old previous states: %w", err)
@@ -109,7 +151,7 @@ func (s *Store) PrunePreviousStates(ctx context.Context, minAge, maxAge time.Dur
 // deletePreviousStates deletes the rows of a group. The statement names both values of pending, so that it uses the
 // index pending_grp_idx.
 func deletePreviousStates(ctx context.Context, tx *sql.Tx, group string) error {
-	_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group_previous WHERE pending IN (0, 1) AND grp = ?`, group)
+	_, err := tx.ExecContext(ctx, deletePreviousStatesStmt.text, group)
 	return err
 }
 
@@ -120,8 +162,7 @@ func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name 
 	var last PreviousState
 	for {
 		var page []PreviousState
-		err := s.eachRow(ctx, `SELECT id, account, part, IF(size <= ?, sealed, NULL) FROM fairlead_group_previous
- WHERE id > ? OR id = ? AND (account > ? OR account = ? AND part > ?) ORDER BY id, account, part LIMIT ?`,
+		err := s.eachRow(ctx, previousStatePageStmt.text,
 			[]any{maxPagedRowBytes, last.RolloutID, last.RolloutID, last.Account, last.Account, int(last.Part),
 				pageSize},
 			func(rows *sql.Rows) error {
@@ -135,8 +176,8 @@ func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name 
 		}
 		for _, p := range page {
 			if p.Encrypted == nil {
-				err := s.db.QueryRowContext(ctx, `SELECT sealed FROM fairlead_group_previous
- WHERE id = ? AND account = ? AND part = ?`, p.RolloutID, p.Account, int(p.Part)).Scan(&p.Encrypted)
+				err := s.db.QueryRowContext(ctx, previousStateContentStmt.text, p.RolloutID, p.Account, int(p.Part)).
+					Scan(&p.Encrypted)
 				if errors.Is(err, sql.ErrNoRows) {
 					continue // The row was pruned after the page was read.
 				}
@@ -160,8 +201,7 @@ func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name 
 func (s *Store) replacePreviousState(ctx context.Context, path string, previous, encrypted []byte) (bool, error) {
 	part, rest, _ := strings.Cut(path, "/")
 	account, id, _ := strings.Cut(rest, "/") // An account's name has no slash.
-	n, err := execRowsAffected(ctx, s.db, `UPDATE fairlead_group_previous SET sealed = ?
- WHERE id = ? AND account = ? AND part = ? AND sealed = ?`, encrypted, id, account, part, previous)
+	n, err := execRowsAffected(ctx, s.db, replacePreviousStateStmt.text, encrypted, id, account, part, previous)
 	if err != nil {
 		return false, fmt.Errorf("cannot re-encrypt the previous state of rollout %s: %w", id, err)
 	}

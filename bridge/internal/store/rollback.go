@@ -15,12 +15,36 @@ import (
 // RollbackVerb is the verb of a rollback in the journal.
 const RollbackVerb = "rollback"
 
+var (
+	pendingRollbacksStmt = statement{
+		name: "pending rollbacks", indexName: "pending_grp_idx",
+		text: `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
+ JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending = 1 AND c.state <> 'running'
+ ORDER BY c.began DESC LIMIT ?`,
+	}
+	clearPendingRollbackStmt = statement{
+		name: "clear pending rollback", indexName: "PRIMARY",
+		text: `UPDATE fairlead_group_previous SET pending = 0 WHERE id = ? AND account = ''`,
+	}
+	abandonedRollbacksStmt = statement{
+		name: "abandoned rollbacks", indexName: "state_seen_idx",
+		text: `WHERE state IN ('running', 'interrupted') AND seen < ` + nowExpression + ` - ? AND verb = ?`,
+	}
+	rolloutsByIDStmt = statement{
+		name: "rollouts by ID", indexName: "PRIMARY",
+		text: `WHERE id IN ({list})`,
+	}
+	reopenRollbackStmt = statement{
+		name: "reopen rollback", indexName: "PRIMARY",
+		text: `state = 'running', stop_reason = '', seq = 0, owner = ?, redacted_by = ?, bridge = ?,
+ user = ?, execution = ?, plan = ?, detail = ? WHERE id = ? AND owner = ?`,
+	}
+)
+
 // PendingRollbacks returns the rollouts that have ended or were interrupted, and whose PreviousState still has
 // RollbackPending. It returns no plans. The query uses the index pending_grp_idx.
 func (s *Store) PendingRollbacks(ctx context.Context) (list []Rollout, err error) {
-	err = s.eachRow(ctx, `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
- JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending = 1 AND c.state <> 'running'
- ORDER BY c.began DESC LIMIT ?`, []any{maxStatementRows}, func(rows *sql.Rows) error {
+	err = s.eachRow(ctx, pendingRollbacksStmt.text, []any{maxStatementRows}, func(rows *sql.Rows) error {
 		var r Rollout
 		err := rows.Scan(&r.ID, &r.Group, &r.State)
 		list = append(list, r)
@@ -34,18 +58,18 @@ func (s *Store) PendingRollbacks(ctx context.Context) (list []Rollout, err error
 
 // ClearPendingRollback records that a rollout needs no automatic rollback, or that its rollback is in the journal.
 func (s *Store) ClearPendingRollback(ctx context.Context, id string) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_previous SET pending = 0 WHERE id = ? AND account = ''`, id)
+	_, err := s.db.ExecContext(ctx, clearPendingRollbackStmt.text, id)
 	if err != nil {
 		return fmt.Errorf("cannot update the rollback of rollout %s: %w", id, err)
 	}
 	return nil
 }
 
-// OrphanedRollbacks returns the unfinished rollbacks whose owner has written nothing for longer than timeout. The query
+// AbandonedRollbacks returns the unfinished rollbacks whose owner has written nothing for longer than timeout. The
+// query
 // uses the index state_seen_idx.
-func (s *Store) OrphanedRollbacks(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
-	return s.queryRollouts(ctx, selectNoBlobs, `WHERE state IN ('running', 'interrupted') AND seen < `+nowExpression+
-		` - ? AND verb = ?`, timeout.Milliseconds(), RollbackVerb)
+func (s *Store) AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
+	return s.queryRollouts(ctx, selectNoBlobs, abandonedRollbacksStmt.text, timeout.Milliseconds(), RollbackVerb)
 }
 
 // RolloutsByID returns the rollouts with the given IDs, in no particular order. The query uses the primary key.
@@ -55,7 +79,7 @@ func (s *Store) RolloutsByID(ctx context.Context, ids []string) (list []Rollout,
 		for _, id := range batch {
 			args = append(args, id)
 		}
-		rows, err := s.queryRollouts(ctx, selectNoBlobs, statement{text: `WHERE id IN ({list})`}.render("", "?",
+		rows, err := s.queryRollouts(ctx, selectNoBlobs, rolloutsByIDStmt.render("", "?",
 			len(args)), args...)
 		if err != nil {
 			return nil, err
@@ -68,41 +92,7 @@ func (s *Store) RolloutsByID(ctx context.Context, ids []string) (list []Rollout,
 // ReopenRollback starts a finished rollback again with the owner, user, plan and detail of r. It reports false if
 // previousOwner no longer owns the rollback, because another process has reopened it.
 func (s *Store) ReopenRollback(ctx context.Context, r Rollout, previousOwner string) (owned bool, err error) {
-	return s.updateRollout(ctx, `state = 'running', stop_reason = '', seq = 0, owner = ?, redacted_by = ?, bridge = ?,
- user = ?, execution = ?, plan = ?, detail = ? WHERE id = ? AND owner = ?`, r.Owner, r.Owner,
+	return s.updateRollout(ctx, reopenRollbackStmt.text, r.Owner, r.Owner,
 		truncate.Text(r.Bridge, 190), truncate.Text(r.User, 255), TruncateExecutionHeader(r.ExecutionHeader), r.Plan,
 		r.EncryptedDetail, r.ID, previousOwner)
-}
-
-// FindGroupObjects returns the objects of a group's desired state that have the given keys. The query uses the primary
-// key.
-func (s *Store) FindGroupObjects(ctx context.Context, group string, keys []string) (list []GroupObject, err error) {
-	query := statement{text: `SELECT object, sealed, scaled, stale, user, told FROM {table}
- WHERE grp = ? AND object IN ({list})`}
-	for batch := range slices.Chunk(keys, maxStatementRows) {
-		args := []any{group}
-		for _, key := range batch {
-			args = append(args, key)
-		}
-		err := s.eachRow(ctx, query.render("fairlead_group_object", "?", len(batch)), args, func(rows *sql.Rows) error {
-			o := GroupObject{Group: group}
-			err := rows.Scan(&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User,
-				&o.AppliedAt)
-			list = append(list, o)
-			return err
-		})
-		if err != nil {
-			return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
-		}
-	}
-	return list, nil
-}
-
-// RestoreGroupObject stores every field of an object that FindGroupObjects returned earlier.
-func (s *Store) RestoreGroupObject(ctx context.Context, o GroupObject) error {
-	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
- VALUES (?, ?, ?, ?, ?, ?, ?) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = VALUES(scaled),
- stale = VALUES(stale), user = VALUES(user), told = VALUES(told)`,
-		o.Group, o.Object, o.EncryptedManifest, o.Replicas, o.UntrackedChangeCount, o.User, o.AppliedAt)
-	return wrapGroupObjectError(o, err)
 }

@@ -101,7 +101,7 @@ func testRollbacks(t *testing.T, d *storetest.DB) {
 	must.NoError(t, s.CreateRollout(ctx, rollback))
 	expect("recent", 2)(s.RecentRollouts(ctx, "shops", 10))
 	expect("by ID", 2)(s.RolloutsByID(ctx, []string{"back", "stopped", "missing"}))
-	expect("finished", 0)(s.OrphanedRollbacks(ctx, -time.Second))
+	expect("finished", 0)(s.AbandonedRollbacks(ctx, -time.Second))
 	previousOwner := rollback.Owner
 	for _, owner := range []string{"winner", "loser"} {
 		rollback.Owner = owner
@@ -109,6 +109,6 @@ func testRollbacks(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s: got %t, %v", owner, owned, err)
 		}
 	}
-	expect("orphaned", 1)(s.OrphanedRollbacks(ctx, -time.Second))
-	expect("alive", 0)(s.OrphanedRollbacks(ctx, time.Hour))
+	expect("orphaned", 1)(s.AbandonedRollbacks(ctx, -time.Second))
+	expect("alive", 0)(s.AbandonedRollbacks(ctx, time.Hour))
 }

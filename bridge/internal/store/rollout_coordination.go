@@ -45,8 +45,8 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
 // greater than afterID, ordered by ID.
 func (s *Store) ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 	limit int) ([]Rollout, error) {
-	return s.queryConcurrentRollouts(ctx, objects, window, ` AND verb <> ? AND id > ? ORDER BY id LIMIT ?`, RollbackVerb,
-		afterID, limit)
+	return s.queryConcurrentRollouts(ctx, objects, window, ` AND verb <> ? AND id > ? ORDER BY id LIMIT ?`,
+		RollbackVerb, afterID, limit)
 }
 
 func (s *Store) queryConcurrentRollouts(ctx context.Context, objects []string, window time.Duration, suffix string,
@@ -61,8 +61,8 @@ func (s *Store) queryConcurrentRollouts(ctx context.Context, objects []string, w
 	return s.queryRollouts(ctx, selectDetailBlob, statement{text: `WHERE (state = 'running'
  OR state = 'interrupted' AND stop_reason = ''
  OR state IN ('complete', 'partial', 'stopped') AND seen >= ` + nowExpression + ` - ?)
- AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects))+suffix,
-		append(args, suffixArgs...)...)
+ AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?",
+		len(objects))+suffix, append(args, suffixArgs...)...)
 }
 
 // RolloutsOfObject returns up to limit rollouts that changed one object, newest first. If group is "", it searches all
@@ -124,8 +124,7 @@ func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) 
 }
 
 // pruneGroupTargetsAndTaskPolls deletes old rows of fairlead_group_target and fairlead_task_poll. It selects the rows
-// by their
-// own age, because older bridges delete rollouts without deleting these rows.
+// by their own age, because older bridges delete rollouts without deleting these rows.
 func (s *Store) pruneGroupTargetsAndTaskPolls(ctx context.Context, age time.Duration) error {
 	const maxRows = 10_000
 	for _, rows := range []string{"fairlead_group_target WHERE began", "fairlead_task_poll WHERE polled"} {

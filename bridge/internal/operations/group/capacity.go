@@ -13,7 +13,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/admission"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -29,20 +28,10 @@ const (
 	// Each queue may use a share of the limits of the bridge, an agent and an account. A share of 4 means a quarter.
 	operationShare, watchShare, rollbackShare = 4, 4, 8
 	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
-	// the
-	// clusters are, they allow 640 operations per second.
+	// the clusters are, they allow 640 operations per second.
 	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
 	// operationQueueTimeout is how long an operation waits for capacity.
 	operationQueueTimeout = 10 * time.Minute
-	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
-	// to verify the earlier waves again.
-	applyQueueTimeout = 5 * time.Second
-	// maxConcurrentSaves and maxConcurrentHeartbeats limit the database connections that rollouts use for their
-	// journals.
-	// Heartbeats have their own limit, so that large writes cannot delay the renewal of leases.
-	maxConcurrentSaves, maxConcurrentHeartbeats = 6, 4
-	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
-	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
 )
 
 var errBusy = errors.New("the operation was not started because the bridge is busy with other groups")
@@ -103,11 +92,6 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		comparisonSlots: make(chan struct{}, maxConcurrentComparisons),
 		largeListSlot:   make(chan struct{}, 1),
 	}
-}
-
-// progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
-func (c *capacity) progressSaveDelay() time.Duration {
-	return min(time.Duration(c.runningRollouts.Load()-1)*progressSaveDelayPerRollout, maxProgressSaveDelay)
 }
 
 type (
@@ -182,47 +166,3 @@ func (g *Groups) admissionRequest(ctx context.Context, queue shareQueue, member 
 	return r
 }
 
-// applyQueue admits the Apply actions of one execution. An Apply is admitted as a whole, before it asks whether it may
-// change its member. Otherwise, the rollout could be aborted or lose its lease while the change waits for capacity.
-type applyQueue struct {
-	groups *Groups
-	// waitCtx ends the waits of all Apply actions when the rollout stops or is suspended.
-	waitCtx     context.Context
-	cancelWaits context.CancelFunc
-}
-
-// newApplyQueue counts a rollout as running until the caller calls done.
-func (g *Groups) newApplyQueue(ctx context.Context) (_ *applyQueue, done func()) {
-	q := &applyQueue{groups: g}
-	q.waitCtx, q.cancelWaits = context.WithCancel(ctx)
-	g.capacity.runningRollouts.Add(1)
-	return q, func() {
-		q.cancelWaits()
-		g.capacity.runningRollouts.Add(-1)
-	}
-}
-
-// run calls apply when the member has capacity. If the wait ends first, it returns rollout.Deferred.
-func (q *applyQueue) run(ctx context.Context, member string,
-	apply func(context.Context) rollout.Result) rollout.Result {
-	waitCtx, cancel := context.WithTimeout(q.waitCtx, applyQueueTimeout)
-	defer cancel()
-	queue := q.groups.capacity.operations
-	request := q.groups.admissionRequest(ctx, queue, member)
-	// Use a separate flow, so that the changes and the health checks of one wave do not delay each other.
-	request.Flow += " apply"
-	limited := request
-	limited.MaxPerAccount = applyShareOf(request.MaxPerAccount)
-	releaseApply, err := q.groups.capacity.applies.Acquire(waitCtx, limited)
-	if err != nil {
-		return rollout.Result{Code: rollout.Deferred}
-	}
-	defer releaseApply()
-	release, err := queue.Acquire(waitCtx, request)
-	if err != nil {
-		return rollout.Result{Code: rollout.Deferred}
-	}
-	defer release()
-	// The reads before and after a change repeat the read of the dry run, which the history already has.
-	return apply(call.WithRepeatedRead(context.WithValue(ctx, admittedKey{}, member)))
-}

@@ -21,8 +21,13 @@
 //  8. finish.go reports the result, with the commands' output (output.go).
 //
 // A rollback undoes a rollout (package rollback). rollback_capture.go and rollback_desired.go store the previous state
-// (rollback_store.go). rollback.go starts a rollback, rollback_run.go runs it, and rollback_resume.go finds those that
-// have no owner. rollback_order.go, rollback_member.go and rollback_health.go are its steps.
+// (rollback_store.go), and rollback_preflight.go checks that they can. rollback.go starts a rollback of the rollout
+// that rollback_target.go selects, and rollback_await.go waits for it. rollback_resume.go finds the rollbacks that have
+// no owner. rollback_run.go runs a rollback in these steps, and rollback_journal.go records its progress:
+//  1. rollback_load.go loads the previous states.
+//  2. rollback_order.go and rollback_pipeline.go exclude what other rollouts and later stages need.
+//  3. rollback_member.go restores each member, with rollback_dependents.go, rollback_write.go and rollback_health.go.
+//  4. rollback_rerun.go reports the members that still have the change of an earlier failed rollout.
 //
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
 // Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
@@ -50,6 +55,8 @@
 //   - With autoRollback, no member is changed before its previous state is stored. A resumed rollout keeps that state.
 //   - A rollback never stops a rollout, and never changes an object that another rollout is changing or has deployed
 //     since. It needs only the database, so any bridge can resume it.
+//   - A stage does not start after the rollback of an earlier stage of its pipeline, and a rollback takes no version
+//     out of service that a later stage may depend on.
 //   - Each member is assessed with its own policy. A rollout never requests container log lines.
 //   - A read includes the responses of all members, or names the members that are missing. A status read skips a member
 //     only if the last rollout found it healthy and its cached copy confirms that.

@@ -52,7 +52,7 @@ func (b *fakeBridge) ClearPendingRollback(ctx context.Context, id string) error 
 	})
 }
 
-func (b *fakeBridge) OrphanedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error) {
+func (b *fakeBridge) AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Orphaned", func(r *journalRow) bool {
 		return r.Verb == store.RollbackVerb && r.isUnfinished() && time.Since(r.updatedAt) > timeout
 	})

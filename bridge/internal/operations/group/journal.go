@@ -126,5 +126,5 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 	if err := g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows); err != nil {
 		return err
 	}
-	return g.Rollbacks.PrunePreviousStates(ctx, minPreviousStateRetention, journalTTL, maxPreviousStateBytes)
+	return g.Rollbacks.PrunePreviousStates(ctx, minPreviousStateTTL, journalTTL, maxPreviousStateBytes)
 }

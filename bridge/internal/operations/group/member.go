@@ -191,6 +191,27 @@ func (g *Groups) getObjectWithRetry(ctx context.Context, deadline time.Time, mem
 	return live, a
 }
 
+// listObjects lists the objects of ref's kind in ref's namespace. An unknown kind has no objects.
+func (g *Groups) listObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
+	memberResult) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	op := &linkv1.Operation{Caller: callerOf(ctx), Operation: &linkv1.Operation_List{List: &linkv1.List{
+		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}}
+	a := retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
+		return g.runOnMember(ctx, member, op, false)
+	})
+	switch {
+	case a.isNotFound():
+		return nil, successResult(member)
+	case !a.ok():
+		return nil, a
+	}
+	list, err := a.decodeObject()
+	a.err = err
+	return list.ListField("items"), a
+}
+
 // decodeObject decodes the operation's output as one Kubernetes object.
 func (a *memberResult) decodeObject() (plan.Object, error) {
 	if a.truncated {

@@ -2,20 +2,15 @@ package group
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -93,60 +88,6 @@ func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOption
 	return target.status(), nil
 }
 
-func (r *journalRecord) rejectRollback(reason string) error {
-	return fmt.Errorf("cannot roll back rollout %s (%s %s): %s; %w", r.row.ID, r.row.Verb, r.row.Target, reason,
-		ErrCannotRollBack)
-}
-
-// isRunning reports whether the rollout's owner may still change members.
-func (r *journalRecord) isRunning() bool {
-	return r.row.State == string(rollout.Running) && r.row.HeartbeatAge < rollout.OwnerHeartbeatTimeout
-}
-
-// changedMembers returns the members that have, or may have, at least a part of the rollout's change.
-func (r *journalRecord) changedMembers() (names []string) {
-	for _, m := range r.state.Members {
-		if m.Changed {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-// changedAnything reports whether the rollout may have changed an object. A repeated deploy changes none.
-func (r *journalRecord) changedAnything() bool {
-	return slices.ContainsFunc(r.changedMembers(), func(name string) bool {
-		return r.detail.Members[name] == nil || !r.detail.Members[name].LeftUnchanged
-	})
-}
-
-// findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
-// That rollout may already be rolled back, so that repeating a rollback never goes further back.
-func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*journalRecord, error) {
-	if id != "" {
-		r, err := g.findRecord(ctx, id)
-		if err == nil && (r == nil || r.row.Group != group || r.row.Verb == store.RollbackVerb) {
-			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, ErrNoRollout, id)
-		}
-		return r, err
-	}
-	timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
-	rows, err := g.Journal.RecentRollouts(timeoutCtx, group, maxRollbackCandidates)
-	if err != nil {
-		return nil, err
-	}
-	for _, row := range rows {
-		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
-			continue
-		}
-		if r, err := g.findRecord(ctx, row.ID); err != nil || r != nil && (r.isRunning() || r.changedAnything()) {
-			return r, err
-		}
-	}
-	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group, ErrNoRollout)
-}
-
 // rollBackIfStopped runs or awaits the automatic rollback of a rollout that has ended, and adds the result to the
 // rollout's error. It returns an error only if the caller has disconnected and will resume the rollout.
 func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) (executionResult, error) {
@@ -174,149 +115,9 @@ func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) 
 		res.errorMessage += "\n" + report.Message()
 	}
 	if e.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
-		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the delete of a "+
-			`recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back whole stages`,
-			shell.Quote(e.spec.Name))
+		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the "+
+			`delete of a recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back `+
+			"whole stages", shell.Quote(e.spec.Name))
 	}
 	return res, nil
-}
-
-// awaitRollback returns the result of a rollout's rollback. It starts the rollback, takes it over if its owner has
-// stopped, or waits for its owner.
-func (g *Groups) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
-	progress := &rollbackProgress{onProgress: req.onProgress}
-	for lastSuccess := time.Now(); ; {
-		report, err := g.advanceRollback(ctx, &req, progress)
-		switch {
-		case report != nil && err == nil:
-			return report, nil
-		case err == nil || errors.Is(err, errTakenOver):
-			lastSuccess = time.Now()
-		case errors.Is(err, ErrCannotRollBack) || req.DryRun || time.Since(lastSuccess) > rollbackRetryTimeout:
-			return nil, err
-		}
-		if err := backoff.Sleep(ctx, retryInterval); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// advanceRollback runs a rollback to its end. It returns no report if another owner is running the rollback.
-func (g *Groups) advanceRollback(ctx context.Context, req *rollbackRequest,
-	progress *rollbackProgress) (*rollback.Report, error) {
-	existing, err := g.findRecord(ctx, rollbackID(req.RolloutID))
-	switch {
-	case err != nil:
-		return nil, err
-	case existing == nil:
-	case existing.summary.Rollback == nil:
-		return nil, fmt.Errorf("the journal has no valid rollback of rollout %s; %w", req.RolloutID, ErrCannotRollBack)
-	case !existing.isUnfinished():
-		if report := existing.summary.Rollback; !req.isManual ||
-			report.CountMembers(rollback.MemberRestored) == len(report.Members) {
-			return report, nil
-		}
-	case req.DryRun:
-		return existing.summary.Rollback, nil
-	case existing.row.State != stateInterrupted && existing.row.HeartbeatAge < orphanedRollbackTimeout:
-		req.isManual = false // Return the result of the running rollback instead of starting it again.
-		progress.report(existing.summary.Rollback.Summary())
-		return nil, nil
-	}
-	target, err := g.findRecord(ctx, req.RolloutID)
-	switch {
-	case err != nil:
-		return nil, err
-	case target == nil:
-		return nil, fmt.Errorf("rollout %s is no longer in the journal; %w", req.RolloutID, ErrCannotRollBack)
-	case target.isRunning():
-		return nil, errors.New("the end of the rollout is not recorded in the database")
-	}
-	run := g.newRollbackRun(ctx, *req, target, existing)
-	ctx = withRollbackCapacity(call.WithGroup(call.WithCaller(ctx, run.detail.Caller), target.row.Group))
-	if err := run.loadPreviousStates(ctx); err != nil {
-		return nil, err
-	}
-	if target.isUnfinished() && !req.DryRun {
-		// Start over after ending the rollout, because its owner may have changed more members just before it stopped.
-		return nil, g.endAbandonedRollout(ctx, target)
-	}
-	return run.execute(ctx, progress)
-}
-
-// endAbandonedRollout marks a rollout without an owner as stopped, so that it cannot be resumed after its rollback.
-func (g *Groups) endAbandonedRollout(ctx context.Context, r *journalRecord) error {
-	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
-	owner := rand.Text()
-	owned, err := g.Journal.TakeOverRollout(ctx, r.row.ID, r.row.Owner, owner, g.BridgeName, stateInterrupted)
-	if err != nil || !owned {
-		return err
-	}
-	if r, err = g.findRecord(ctx, r.row.ID); err != nil || r == nil {
-		return err
-	}
-	r.state.Outcome, r.state.Stopping, r.state.Reason = rollout.Stopped, false, interruptedReason
-	for i, m := range r.state.Members {
-		if m.Phase == rollout.Applying {
-			r.state.Members[i].Phase = rollout.Failed
-			r.state.Members[i].Reason = "outcome unknown: the bridge stopped during the change"
-		}
-	}
-	summary := r.summary
-	summary.State = &r.state
-	summary.Error, summary.Warnings = resultMessages(r.row.Group, r.state, false)
-	content, err := json.Marshal(summary)
-	if err != nil {
-		return err
-	}
-	r.row.Owner, r.row.State, r.row.Plan, r.row.EncryptedOutput = owner, string(rollout.Stopped), string(content), nil
-	r.row.SaveSequence++
-	_, err = g.Journal.SaveRollout(ctx, r.row)
-	return err
-}
-
-// findRollbacks returns the rollbacks of the given rollouts, by the ID of the rollout.
-func (g *Groups) findRollbacks(ctx context.Context, rollouts []store.Rollout) (map[string]*rollback.Report, error) {
-	var ids []string
-	for _, row := range rollouts {
-		if row.StartedWaveCount > 0 && row.State != string(rollout.Running) {
-			ids = append(ids, rollbackID(row.ID))
-		}
-	}
-	if len(ids) == 0 {
-		return nil, nil
-	}
-	rows, err := g.Rollbacks.RolloutsByID(ctx, ids)
-	reports := map[string]*rollback.Report{}
-	for _, row := range rows {
-		if report := decodeRollback(row); report != nil {
-			reports[report.RolloutID] = report
-		}
-	}
-	return reports, err
-}
-
-// decodeRollback returns the report in a row of the journal, or nil if the row is not a rollback.
-func decodeRollback(row store.Rollout) *rollback.Report {
-	var summary rolloutSummary
-	if row.Verb != store.RollbackVerb || json.Unmarshal([]byte(row.Plan), &summary) != nil {
-		return nil
-	}
-	return summary.Rollback
-}
-
-// rollbackProgress limits the progress lines of a rollback, like actionDriver.reportProgress.
-type rollbackProgress struct {
-	onProgress func(line string)
-	lastLine   string
-	lastAt     time.Time
-}
-
-func (p *rollbackProgress) report(line string) {
-	since := time.Since(p.lastAt)
-	if p.onProgress != nil && (line != p.lastLine && since >= minProgressInterval || since >= maxProgressInterval) {
-		p.lastLine, p.lastAt = line, time.Now()
-		p.onProgress(line)
-	}
 }

@@ -53,31 +53,6 @@ func (e *execution) rollsBackAutomatically() bool {
 	return e.detail.AutoRollback
 }
 
-// checkPreviousState fails the dry run of a member whose previous state an automatic rollback could not use. It reads
-// nothing for a small plan that only applies manifests, because the dry run of an apply has already read its object.
-func (e *execution) checkPreviousState(ctx context.Context, member string) rollout.Result {
-	size, onlyApplies := 0, true
-	for _, step := range e.plans[member].Steps {
-		size, onlyApplies = size+len(plan.Manifests(step.Op)), onlyApplies && step.Op.GetApply() != nil
-	}
-	if onlyApplies && size < rollback.MaxStoredBytes/4 || !e.rollsBackAutomatically() {
-		return rollout.Result{Code: rollout.Success}
-	}
-	r := e.newStateRecorder(member, false)
-	if problem, ok := r.readEntries(ctx, e.memberDetail(member)); !ok {
-		return previousStateFailure(problem)
-	}
-	if _, err := e.groups.previous.codec.Encode(r.entries); err != nil {
-		return previousStateFailure(problemf("%s", err))
-	}
-	return rollout.Result{Code: rollout.Success}
-}
-
-func previousStateFailure(problem rollout.Problem) rollout.Result {
-	return rollout.Result{NothingChanged: true,
-		Problem: problem.WithPrefix("cannot store the previous state, which autoRollback requires: ")}
-}
-
 // storePreviousState stores the member's objects before the first change. If that fails, the rollout continues only if
 // it has no automatic rollback.
 func (r *stateRecorder) storePreviousState(ctx context.Context, detail *memberDetail,
@@ -109,7 +84,7 @@ func (r *stateRecorder) tryStorePreviousState(ctx context.Context, detail *membe
 	if r.isResumed {
 		// Keep what the previous owner stored, because the live objects may already have the rollout's change.
 		var outcomes []rollback.Outcome
-		found, err := r.groups.previous.get(ctx, r.id, r.member, &r.entries, &outcomes)
+		found, err := r.groups.previous.loadState(ctx, r.id, r.member, &r.entries, &outcomes)
 		if err != nil {
 			return problemf("%s", err), !errors.Is(err, errStateUnreadable)
 		}
@@ -125,7 +100,7 @@ func (r *stateRecorder) tryStorePreviousState(ctx context.Context, detail *membe
 	if problem, ok := r.readEntries(ctx, detail); !ok {
 		return problem, false
 	}
-	if err := r.groups.previous.put(ctx, r.row(store.BeforeChange, r.journalRow.Owner), r.entries); err != nil {
+	if err := r.groups.previous.storeState(ctx, r.row(store.BeforeChange, r.journalRow.Owner), r.entries); err != nil {
 		return problemf("%s", err), !errors.Is(err, rollback.ErrTooLarge)
 	}
 	r.isStored = true
@@ -143,10 +118,10 @@ func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (
 	mayBeChanged := r.isResumed && !r.rollsBackAutomatically()
 	indexByKey, size := map[string]int{}, 0
 	for _, step := range r.plans[r.member].Steps {
-		refs, a := r.readStepObjects(ctx, step)
-		if !a.ok() {
-			r.recordDisconnected(a)
-			problem := a.toProblem(nil, step.MayTouchSecret)
+		refs, result := r.readStepObjects(ctx, step)
+		if !result.ok() {
+			r.recordDisconnected(result)
+			problem := result.toProblem(nil, step.MayTouchSecret)
 			return problem.WithPrefix(step.Ref.String() + ": "), false
 		}
 		if mayBeChanged && step.Ref.Name == "" {
@@ -187,45 +162,24 @@ func mayHaveStep(live plan.Object, step plan.Step, t trackedObject) bool {
 }
 
 // readStepObjects adds the objects that a step changes to before, and returns their references.
-func (r *stateRecorder) readStepObjects(ctx context.Context, step plan.Step) (refs []plan.Ref, a memberResult) {
+func (r *stateRecorder) readStepObjects(ctx context.Context, step plan.Step) (refs []plan.Ref, result memberResult) {
 	if step.Ref.Name == "" {
-		items, a := r.groups.listObjects(ctx, r.member, step.Ref, step.Op.GetDelete().GetLabelSelector())
+		items, result := r.groups.listObjects(ctx, r.member, step.Ref, step.Op.GetDelete().GetLabelSelector())
 		for _, item := range items {
 			content, _ := json.Marshal(item) // Marshal cannot fail on decoded JSON.
 			ref := plan.Ref{Kind: step.Ref.Kind, Namespace: item.Ref().Namespace, Name: item.Ref().Name}
 			refs, r.before[ref.Key()] = append(refs, ref), objectRead{item, content}
 		}
-		return refs, a
+		return refs, result
 	}
 	if _, found := r.before[step.Ref.Key()]; !found {
-		live, a := r.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.member, step.Ref)
-		if !a.ok() {
-			return nil, a
+		live, result := r.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.member, step.Ref)
+		if !result.ok() {
+			return nil, result
 		}
-		r.before[step.Ref.Key()] = objectRead{live, a.output}
+		r.before[step.Ref.Key()] = objectRead{live, result.output}
 	}
 	return []plan.Ref{step.Ref}, successResult(r.member)
-}
-
-// listObjects lists the objects of ref's kind in ref's namespace. An unknown kind has no objects.
-func (g *Groups) listObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
-	memberResult) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	op := &linkv1.Operation{Caller: callerOf(ctx), Operation: &linkv1.Operation_List{List: &linkv1.List{
-		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}}
-	a := retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
-		return g.runOnMember(ctx, member, op, false)
-	})
-	switch {
-	case a.isNotFound():
-		return nil, successResult(member)
-	case !a.ok():
-		return nil, a
-	}
-	list, err := a.decodeObject()
-	a.err = err
-	return rollback.Items(list, "items"), a
 }
 
 // recordSuccess records what a successful step left behind. after is the step's object if the caller has read it.
@@ -248,8 +202,8 @@ func (r *stateRecorder) recordSuccess(ctx context.Context, step plan.Step, resul
 	}
 	// Read the object if the step did not print it, or printed it in another API version than a read returns.
 	if after.object == nil || before.object != nil && before.object["apiVersion"] != after.object["apiVersion"] {
-		live, a := r.groups.getObject(ctx, r.member, newGet(step.Ref))
-		after = objectRead{live, a.output}
+		live, result := r.groups.getObject(ctx, r.member, newGet(step.Ref))
+		after = objectRead{live, result.output}
 	}
 	switch version := rollback.ResourceVersion(after.object); {
 	case after.object == nil:
@@ -293,7 +247,7 @@ func (r *stateRecorder) storeOutcomes(ctx context.Context, detail *memberDetail)
 		detail.LeftUnchanged = detail.LeftUnchanged && o.IsUnchanged
 	}
 	// Every owner uses the same writer, so that a resumed action can complete the outcomes of the previous owner.
-	err := r.groups.previous.put(ctx, r.row(store.AfterChange, ""), slices.Collect(maps.Values(r.outcomes)))
+	err := r.groups.previous.storeState(ctx, r.row(store.AfterChange, ""), slices.Collect(maps.Values(r.outcomes)))
 	if err != nil {
 		r.groups.Log.Warn("cannot store the result of a change for a rollback", "group", r.spec.Name, "rollout", r.id,
 			"account", r.member, "error", err.Error())

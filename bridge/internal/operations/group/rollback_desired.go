@@ -28,7 +28,7 @@ type previousDesiredObject struct {
 	Key                  string `json:"key"`
 	Manifest             []byte `json:"manifest"`
 	Replicas             *int32 `json:"replicas,omitempty"`
-	UntrackedChangeCount int    `json:"stale,omitempty"`
+	UntrackedChangeCount int    `json:"untrackedChanges,omitempty"`
 	User                 string `json:"user,omitempty"`
 	AppliedAt            int64  `json:"appliedAt"`
 }
@@ -74,9 +74,9 @@ func (e *execution) prepareRollback(ctx context.Context, state rollout.State) er
 	}
 	// Use a new writer for each attempt, so that the first row that was committed is kept.
 	row := store.PreviousState{RolloutID: e.id, Group: e.spec.Name, Writer: rand.Text(), RollbackPending: automatic}
-	if err = e.groups.previous.put(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
+	if err = e.groups.previous.storeState(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
 		// A rollback then only marks the desired state as outdated.
-		err = e.groups.previous.put(ctx, row, previousDesiredState{})
+		err = e.groups.previous.storeState(ctx, row, previousDesiredState{})
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -142,7 +142,7 @@ func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
 	if err := r.forEachOtherRollout(ctx, func(other *journalRecord) { later.addRollout(r.target, other) }); err != nil {
 		return err
 	}
-	for _, key := range r.desired.Keys {
+	for _, key := range r.previousDesired.Keys {
 		if later.replaced[key] {
 			continue
 		}
@@ -156,11 +156,11 @@ func (r *rollbackRun) restoreDesiredState(ctx context.Context) error {
 func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, later laterDesiredChanges) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	i := slices.IndexFunc(r.desired.Objects, func(o previousDesiredObject) bool { return o.Key == key })
+	i := slices.IndexFunc(r.previousDesired.Objects, func(o previousDesiredObject) bool { return o.Key == key })
 	if i < 0 {
 		return r.groups.DesiredState.DeleteGroupObject(ctx, r.row.Group, key)
 	}
-	o := r.desired.Objects[i]
+	o := r.previousDesired.Objects[i]
 	if later.scaled[key] { // The members keep the replicas of the later scale.
 		current, err := r.groups.Rollbacks.FindGroupObjects(ctx, r.row.Group, []string{key})
 		if err != nil {

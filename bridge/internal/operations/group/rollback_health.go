@@ -47,16 +47,16 @@ func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Cha
 func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
 	get, policy := newGet(c.Ref), r.groups.HealthPolicy.For(r.result.Name)
 	get.Diagnose = c.Ref.IsWorkload()
-	live, a := r.groups.getObject(ctx, r.result.Name, get)
+	live, result := r.groups.getObject(ctx, r.result.Name, get)
 	switch {
-	case !a.ok():
-		return c.Ref.String() + ": " + a.toProblem(nil, c.MayTouchSecret()).Reason
+	case !result.ok():
+		return c.Ref.String() + ": " + result.toProblem(nil, c.MayTouchSecret()).Reason
 	case live == nil:
 		return c.Ref.String() + " was deleted"
 	case !c.Ref.IsWorkload() && !policy.ShouldWaitFor(live) || live.NestedObject("spec")["paused"] == true:
 		return ""
 	}
-	status := policy.Assess(live, a.outcome.GetCauses())
+	status := policy.Assess(live, result.outcome.GetCauses())
 	if status.State == health.Healthy {
 		return ""
 	}
@@ -68,15 +68,14 @@ func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) 
 }
 
 // deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It ignores failures, because
-// the
-// next health check tries again and the StatefulSet is reported as unhealthy.
+// the next health check tries again and the StatefulSet is reported as unhealthy.
 func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) {
 	pods, _ := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
-		rollback.PodSelector(set))
+		set.PodSelector())
 	for _, pod := range c.BlockingPods(set, pods) {
-		if a := r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
+		if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
 			return r.sendWrite(ctx, rollback.DeleteOperation(pod, false), false)
-		}); a.ok() && r.stateOf(pod.Ref()) == rollback.Unchanged {
+		}); result.ok() && r.stateOf(pod.Ref()) == rollback.Unchanged {
 			r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: pod.Ref(), State: rollback.Removed,
 				Reason: "it was not ready and blocked its StatefulSet"})
 		}

@@ -45,8 +45,8 @@ func (r memberRestorer) isActive(ctx context.Context) bool {
 	return ctx.Err() == nil && r.result.State == rollback.MemberPending
 }
 
-// changes returns the objects that the rollout changed in the member. It retries after a database error.
-func (r memberRestorer) changes(ctx context.Context) []rollback.Change {
+// loadChangesWithRetry returns the objects that the rollout changed in the member. It retries after a database error.
+func (r memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Change {
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		changes, reason, err := r.loadChanges(ctx, r.result.Name)
 		if err != nil && attempt < maxRestoreAttempts && backoff.Sleep(ctx, retryInterval) == nil &&
@@ -63,7 +63,7 @@ func (r memberRestorer) changes(ctx context.Context) []rollback.Change {
 
 // restoreExisting restores the objects that existed before the rollout.
 func (r memberRestorer) restoreExisting(ctx context.Context) {
-	changes := r.changes(ctx)
+	changes := r.loadChangesWithRetry(ctx)
 	r.keepsAllObjects = r.recordWorkloadWithNewerChange(ctx, changes)
 	for _, c := range changes {
 		if !c.IsCreation() && r.isActive(ctx) {
@@ -84,23 +84,23 @@ func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, chang
 			r.accessProblem(ctx, c) != "" {
 			continue
 		}
-		switch d, live, a := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
-		case !a.ok():
-			r.recordResult(ctx, c, d, a)
+		switch d, live, result := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
+		case !result.ok():
+			r.recordResult(ctx, c, d, result)
 			return true
-		case d.State == rollback.Changed && live != nil &&
+		case d.State == rollback.Superseded && live != nil &&
 			(c.Ref.IsNativeKind() || live.NestedObject("spec", "template") != nil):
-			r.recordResult(ctx, c, d, a)
+			r.recordResult(ctx, c, d, result)
 			return true
 		}
 	}
 	return false
 }
 
-// complete waits for the restored workloads, and then removes the objects that the rollout created. The pods of the
-// rollout's version may need these objects until they are replaced.
-func (r memberRestorer) complete(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
-	changes := r.changes(ctx)
+// completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
+// the rollout's version may need these objects until they are replaced.
+func (r memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
+	changes := r.loadChangesWithRetry(ctx)
 	unhealthy := ""
 	if !r.DryRun {
 		unhealthy = r.awaitHealthy(ctx, changes, startedAt, healthTimeout)
@@ -142,30 +142,31 @@ func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 		return
 	}
 	var d rollback.Decision
-	var a memberResult
+	var result memberResult
 	interrupted := r.interrupted[r.result.Name]
 	for range maxRestoreAttempts {
-		d, a = r.tryRestore(ctx, c, interrupted)
+		d, result = r.tryRestore(ctx, c, interrupted)
 		interrupted = interrupted || d.Action == rollback.Recreate
 		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
 		// write took effect.
-		lost := a.err == nil && a.outcome.GetState() != linkv1.Outcome_STATE_DONE ||
-			a.isDisconnected() && d.Action != rollback.NoAction
-		if a.ok() || !lost && !a.failedWith("Conflict") && !a.failedWith("AlreadyExists") || ctx.Err() != nil {
+		lost := result.err == nil && result.outcome.GetState() != linkv1.Outcome_STATE_DONE ||
+			result.isDisconnected() && d.Action != rollback.NoAction
+		if result.ok() || !lost && !result.failedWith("Conflict") && !result.failedWith("AlreadyExists") ||
+			ctx.Err() != nil {
 			break
 		}
 	}
-	r.recordResult(ctx, c, d, a)
+	r.recordResult(ctx, c, d, result)
 }
 
 // recordResult adds the result of a decision about an object to the member's result.
-func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision, a memberResult) {
+func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision, result memberResult) {
 	switch {
-	case a.isDisconnected():
+	case result.isDisconnected():
 		r.fail(ctx, "the agent is not connected")
-	case !a.ok() && ctx.Err() != nil:
-	case !a.ok():
-		reason := a.toProblem(nil, c.MayTouchSecret()).Reason
+	case !result.ok() && ctx.Err() != nil:
+	case !result.ok():
+		reason := result.toProblem(nil, c.MayTouchSecret()).Reason
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
 			Reason: reason})
 	case d.State != rollback.Unchanged:
@@ -196,11 +197,11 @@ func (r memberRestorer) accessProblem(ctx context.Context, c rollback.Change) st
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.
 func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
-	live plan.Object, a memberResult) {
+	live plan.Object, result memberResult) {
 	member := r.result.Name
-	if a = successResult(member); c.Ref.Name != "" {
-		if live, a = r.read(ctx, c); !a.ok() {
-			return d, nil, a
+	if result = successResult(member); c.Ref.Name != "" {
+		if live, result = r.readLiveObject(ctx, c); !result.ok() {
+			return d, nil, result
 		}
 	}
 	reason := cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}], r.newerChanges[[2]string{member, c.PlanKey}])
@@ -208,17 +209,17 @@ func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, int
 		reason = r.laterStages[member]
 	}
 	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
-		d = rollback.Decision{State: rollback.Changed, Reason: reason}
+		d = rollback.Decision{State: rollback.Superseded, Reason: reason}
 	}
-	return d, live, a
+	return d, live, result
 }
 
 // tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
 func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
 	memberResult) {
-	d, live, a := r.decideObject(ctx, c, interrupted)
+	d, live, result := r.decideObject(ctx, c, interrupted)
 	if d.Action == rollback.NoAction {
-		return d, a
+		return d, result
 	}
 	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
 	// always created.
@@ -226,11 +227,11 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 		return o.State.IsProblem() && !o.Ref.HasKind("pod")
 	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
 		return rollback.Decision{State: rollback.Failed,
-			Reason: r.result.Objects[i].Ref.String() + " was not rolled back and may need it"}, a
+			Reason: r.result.Objects[i].Ref.String() + " was not rolled back and may need it"}, result
 	}
 	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
-		if kept, a := r.checkDependents(ctx, c, live); kept.Reason != "" || !a.ok() {
-			return kept, a
+		if kept, result := r.checkDependents(ctx, c, live); kept.Reason != "" || !result.ok() {
+			return kept, result
 		}
 	}
 	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
@@ -238,13 +239,13 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 	})
 }
 
-// read returns the live object in the API version that the rollout stored.
-func (r memberRestorer) read(ctx context.Context, c rollback.Change) (plan.Object, memberResult) {
+// readLiveObject returns the live object in the API version that the rollout stored.
+func (r memberRestorer) readLiveObject(ctx context.Context, c rollback.Change) (plan.Object, memberResult) {
 	ref, deadline := c.Ref, time.Now().Add(reconnectTimeout)
-	live, a := r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
+	live, result := r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
 	var differs bool
 	if ref.Kind, differs = c.PinnedKind(live); differs {
 		return r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
 	}
-	return live, a
+	return live, result
 }

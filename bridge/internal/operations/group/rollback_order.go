@@ -83,9 +83,9 @@ func (r *rollbackRun) mayShareMember(row store.Rollout) bool {
 		slices.ContainsFunc(slices.Concat(summary.Waves...), func(name string) bool { return r.isChanged[name] })
 }
 
-// yieldToOtherRollouts excludes the members in which a conflicting rollout is running, and sets newerChanges. The live
+// checkOtherRollouts excludes the members in which a conflicting rollout is running, and sets newerChanges. The live
 // object does not show every newer change, because another rollout may have deployed the same content.
-func (r *rollbackRun) yieldToOtherRollouts(ctx context.Context) error {
+func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	r.newerChanges, r.laterDesired = map[[2]string]string{}, newLaterDesiredChanges()
 	superseded, own := map[string]string{}, r.target.detail.ClaimedObjects
 	err := r.forEachOtherRollout(ctx, func(other *journalRecord) {

@@ -36,14 +36,14 @@ func (g *Groups) RunRollbacks(ctx context.Context) error {
 			return workers.Wait()
 		case <-ticker.C:
 		}
-		ids, err := g.findUnattendedRollbacks(ctx)
+		ids, err := g.findAbandonedRollbacks(ctx)
 		if err != nil && ctx.Err() == nil {
 			g.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
 		}
 		for _, id := range ids {
 			if _, found := active.LoadOrStore(id, true); !found && !workers.TryGo(func() error {
 				defer active.Delete(id)
-				g.runUnattendedRollback(ctx, id)
+				g.runAbandonedRollback(ctx, id)
 				return nil
 			}) {
 				active.Delete(id)
@@ -52,18 +52,18 @@ func (g *Groups) RunRollbacks(ctx context.Context) error {
 	}
 }
 
-// findUnattendedRollbacks returns the IDs of the rollouts whose rollback has no owner.
-func (g *Groups) findUnattendedRollbacks(ctx context.Context) (ids []string, err error) {
+// findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.
+func (g *Groups) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
 	if !g.Accounts.IsComplete() {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	orphans, err := g.Rollbacks.OrphanedRollbacks(ctx, orphanedRollbackTimeout)
+	abandoned, err := g.Rollbacks.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range orphans {
+	for _, row := range abandoned {
 		if report := decodeRollback(row); report != nil {
 			ids = append(ids, report.RolloutID)
 		}
@@ -84,8 +84,8 @@ func needsRollback(row store.Rollout) bool {
 	return row.State == string(rollout.Stopped) || row.State == stateInterrupted
 }
 
-// runUnattendedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
-func (g *Groups) runUnattendedRollback(ctx context.Context, id string) {
+// runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
+func (g *Groups) runAbandonedRollback(ctx context.Context, id string) {
 	target, err := g.findRecord(ctx, id)
 	if err == nil && target != nil && len(target.changedMembers()) > 0 {
 		_, err = g.awaitRollback(ctx, rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}})

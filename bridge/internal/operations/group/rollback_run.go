@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -17,17 +15,17 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// This file runs one rollback, and keeps its row in the journal up to date.
+// This file runs one rollback.
 
 const (
 	// rollbackHeartbeatInterval is how often a rollback writes to the journal and checks for a stop request.
 	rollbackHeartbeatInterval = time.Second
-	// orphanedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over. It
+	// abandonedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over.
+	// It
 	// is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
-	orphanedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
+	abandonedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
 	// maxRollbackHealthTimeout limits how long a rollback waits for restored workloads.
 	maxRollbackHealthTimeout = 10 * time.Minute
 	// maxReportBytes limits a report in the journal. A larger report is stored without the results of its objects.
@@ -44,7 +42,7 @@ type rollbackRun struct {
 	startedAt        time.Time
 	row              store.Rollout
 	detail           rolloutDetail
-	desired          previousDesiredState
+	previousDesired  previousDesiredState
 	laterDesired     laterDesiredChanges
 	// isChanged is the set of members that the target changed.
 	isChanged map[string]bool
@@ -110,68 +108,6 @@ func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target
 	return r
 }
 
-// loadPreviousStates verifies that the previous states are available, and claims the objects to restore. It keeps no
-// member's state, because all states together may not fit in memory.
-func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
-	// The group's row is deleted first, so its presence proves that no row of a member has expired.
-	found, err := r.groups.previous.get(ctx, r.target.row.ID, "", &r.desired)
-	unavailable := ""
-	switch {
-	case errors.Is(err, errStateUnreadable):
-		unavailable = err.Error()
-	case err != nil:
-		return err
-	case !found:
-		unavailable = "its previous state has expired or was never stored; deploy the previous version instead"
-	}
-	if unavailable != "" && r.isManual {
-		return r.target.rejectRollback(unavailable)
-	}
-	var missing []rollout.Member
-	r.forEachPendingMember(func(m *rollback.MemberResult) {
-		changes, reason, loadErr := r.loadChanges(ctx, m.Name)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if err = cmp.Or(err, loadErr); cmp.Or(unavailable, reason) != "" {
-			m.State, m.Reason = rollback.MemberNotRestored, cmp.Or(unavailable, reason)
-			missing = append(missing, rollout.Member{Name: m.Name,
-				Problem: rollout.Problem{Reason: m.Reason, Summary: m.Reason}})
-		}
-		for _, c := range changes {
-			if !c.IsAlwaysKept() && !c.Intent.IsTrafficPatch {
-				r.detail.ClaimedObjects[c.Ref.Key()], r.detail.ClaimedObjects[c.PlanKey] = "", ""
-			}
-		}
-	})
-	if err != nil && !errors.Is(err, errStateUnreadable) {
-		return err
-	}
-	if len(missing) > 0 && r.isManual && !r.AllowPartial {
-		slices.SortFunc(missing, func(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) })
-		return r.target.rejectRollback(rollout.SummarizeReasons(missing)[0] +
-			"; add --allow-partial to roll back the other clusters")
-	}
-	return nil
-}
-
-// loadChanges returns the objects that the rollout changed in a member, or the reason why they are not known.
-func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollback.Change, reason string, err error) {
-	if detail := r.target.detail.Members[member]; detail != nil && detail.AppliedByEarlierAttempt {
-		return nil, "an earlier attempt of the change has the previous state", nil
-	}
-	var entries []rollback.Entry
-	var outcomes []rollback.Outcome
-	switch found, err := r.groups.previous.get(ctx, r.target.row.ID, member, &entries, &outcomes); {
-	case errors.Is(err, errStateUnreadable):
-		return nil, err.Error(), nil
-	case err != nil:
-		return nil, "", err
-	case !found && !r.target.detail.AutoRollback: // With autoRollback, a member without a state was not changed.
-		return nil, "the previous state was not stored", nil
-	}
-	return rollback.Changes(entries, outcomes), "", nil
-}
-
 // forEachPendingMember calls fn concurrently with a copy of each pending member's result, and then stores the copy.
 func (r *rollbackRun) forEachPendingMember(fn func(m *rollback.MemberResult)) {
 	forEachMember(r.target.changedMembers(), func(i int, _ string) {
@@ -193,7 +129,7 @@ func (r *rollbackRun) forEachPendingMember(fn func(m *rollback.MemberResult)) {
 func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (*rollback.Report, error) {
 	// Look for other rollouts before the claims are committed too, so that a running rollout does not stop the whole
 	// rollback because of the members that the rollback leaves to it.
-	if err := r.yieldToOtherRollouts(ctx); err != nil {
+	if err := r.checkOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
 	if r.DryRun {
@@ -206,7 +142,7 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 	if err := r.acquireRow(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.yieldToOtherRollouts(ctx); err != nil {
+	if err := r.checkOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.markDesiredStateOutdated(ctx); err != nil {
@@ -235,145 +171,6 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 	return r.finish(writeCtx, context.Cause(workCtx))
 }
 
-// acquireRow makes this run the owner of the rollback's row. It returns errTakenOver if another run was faster.
-func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
-	if err := r.encodeRow(); err != nil {
-		return err
-	}
-	// Ignore whether the row was acquired. The save that follows verifies the ownership.
-	switch journal := r.groups.Journal; {
-	case r.existing == nil:
-		err = journal.CreateRollout(ctx, r.row, slices.Sorted(maps.Keys(r.detail.ClaimedObjects))...)
-	case r.existing.isUnfinished():
-		r.row.SaveSequence = r.existing.row.SaveSequence + 1 // Skip a save that the previous owner may have made since.
-		r.groups.Log.Warn("resuming a rollback that was interrupted", "group", r.row.Group, "rollout", r.RolloutID)
-		_, err = journal.TakeOverRollout(ctx, r.row.ID, r.existing.row.Owner, r.row.Owner, r.row.Bridge, r.row.State)
-	default:
-		_, err = r.groups.Rollbacks.ReopenRollback(ctx, r.row, r.existing.row.Owner)
-	}
-	if err != nil {
-		return err
-	}
-	r.isSaved = false
-	if _, err := r.save(ctx); err != nil {
-		return err
-	}
-	return r.groups.Rollbacks.ClearPendingRollback(ctx, r.RolloutID)
-}
-
-// keepLease saves the progress until done is closed, and calls stop if someone requests a stop. It returns an error if
-// the rollback must be suspended.
-func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc,
-	progress *rollbackProgress) error {
-	ticker := time.NewTicker(rollbackHeartbeatInterval)
-	defer ticker.Stop()
-	for savedAt := time.Now(); ; {
-		r.mu.Lock()
-		line := r.report.Summary()
-		r.mu.Unlock()
-		progress.report(line)
-		select {
-		case <-done:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticker.C:
-		}
-		switch stopReason, err := r.save(ctx); {
-		case errors.Is(err, errTakenOver) || err != nil && time.Since(savedAt) > rollout.JournalOutageTimeout:
-			return err
-		case err == nil:
-			if savedAt = time.Now(); stopReason != "" {
-				stop(errors.New(stopReason))
-			}
-		}
-	}
-}
-
-// save writes the report or a heartbeat to the journal. It renews the lease, or returns why the rollback must stop.
-func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
-	sentAt, owned := time.Now(), false
-	r.mu.Lock()
-	wasSaved := r.isSaved
-	r.isSaved = true
-	r.mu.Unlock()
-	if wasSaved {
-		owned, err = r.groups.Journal.HeartbeatRollout(ctx, r.row.ID, r.row.Owner)
-	} else if err = r.encodeRow(); err == nil {
-		r.row.SaveSequence++
-		owned, err = r.groups.Journal.SaveRollout(ctx, r.row)
-	}
-	if err == nil && !owned {
-		return "", errTakenOver
-	}
-	var signals store.RolloutSignals
-	if err == nil {
-		signals, err = r.groups.Journal.RolloutSignals(ctx, r.row.ID)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
-		r.leaseStartedAt = sentAt
-	}
-	return signals.StopReason, err
-}
-
-// encodeRow encodes the report into row. The row also gets the state of a rollout with one wave, from which other
-// rollouts learn which members the rollback changes.
-func (r *rollbackRun) encodeRow() (err error) {
-	r.mu.Lock()
-	report := r.report
-	report.Members = slices.Clone(report.Members)
-	r.mu.Unlock()
-	state := rollout.State{StartedWaveCount: 1, Outcome: rollout.Running}
-	switch report.State {
-	case rollback.Complete:
-		state.Outcome = rollout.Complete
-	case rollback.Incomplete:
-		state.Outcome = rollout.Stopped
-	}
-	for _, m := range report.Members {
-		if m.State != rollback.MemberNotRestored || len(m.Objects) > 0 {
-			state.Members = append(state.Members, rollout.Member{Name: m.Name, Wave: 1, Phase: rollout.Applied,
-				Changed: true})
-		}
-	}
-	summary := rolloutSummary{State: &state, Rollback: &report}
-	content, err := json.Marshal(summary)
-	if len(content) > maxReportBytes {
-		for i, m := range report.Members {
-			if report.Members[i].Objects = nil; m.State == rollback.MemberNotRestored {
-				report.Members[i].Reason = cmp.Or(m.Reason, "not every resource was restored")
-			}
-		}
-		content, err = json.Marshal(summary)
-	}
-	if err != nil {
-		return err
-	}
-	r.row.State, r.row.Plan = string(state.Outcome), string(content)
-	r.row.EncryptedDetail, err = r.groups.encryptJSON(r.row.ID, r.detail)
-	return err
-}
-
-// awaitLease waits until the journal allows a write. It returns an error if the rollback has been stopped.
-func (r *rollbackRun) awaitLease(ctx context.Context) error {
-	for ctx.Err() == nil {
-		r.mu.Lock()
-		hasLease := r.DryRun || time.Since(r.leaseStartedAt) <= rollout.LeaseTTL
-		r.mu.Unlock()
-		if hasLease {
-			return nil
-		}
-		_ = backoff.Sleep(ctx, rollout.TickInterval) // The loop checks ctx.
-	}
-	return ctx.Err()
-}
-
 // restoreMembers restores all members before it waits for any of them, so that an unhealthy member delays no other
 // member. A member stays pending if ctx ends first.
 func (r *rollbackRun) restoreMembers(ctx context.Context) {
@@ -383,7 +180,7 @@ func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	}
 	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
 	startedAt := time.Now()
-	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).complete(ctx, startedAt, timeout) })
+	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).completeMember(ctx, startedAt, timeout) })
 }
 
 // finish restores the desired state after a complete rollback, and saves the result. stopped is why the rollback was

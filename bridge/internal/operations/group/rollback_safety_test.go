@@ -206,7 +206,8 @@ func TestRollBack_KeepsConfigurationInUse(t *testing.T) {
 			}
 			// The padding makes the list too large for the first attempt to read it.
 			return doneOutcome(), fmt.Sprintf(`{"padding":%q,"items":[{"kind":"Pod","metadata":{"name":"p",`+
-				`"ownerReferences":[{"kind":%q,"controller":%t}]},"spec":{"volumes":[{"configMap":{"name":"settings"}}]}}]}`,
+				`"ownerReferences":[{"kind":%q,"controller":%t}]},`+
+				`"spec":{"volumes":[{"configMap":{"name":"settings"}}]}}]}`,
 				strings.Repeat("x", 1<<20), owners[member], owners[member] != ""), nil
 		}
 		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3", "kept configMap settings (pod p uses it)")

@@ -16,9 +16,9 @@ import (
 
 const (
 	// maxPreviousStateBytes limits the previous states of all groups together. Above it, the oldest states are deleted
-	// before journalTTL, but not before minPreviousStateRetention, which outlasts a rollout and its automatic rollback.
-	maxPreviousStateBytes     = 1 << 30
-	minPreviousStateRetention = 2 * time.Hour
+	// before journalTTL, but not before minPreviousStateTTL, which outlasts a rollout and its automatic rollback.
+	maxPreviousStateBytes = 1 << 30
+	minPreviousStateTTL   = 2 * time.Hour
 	// maxBatchRows and maxBatchBytes limit the states that one statement stores. A larger state has its own statement.
 	maxBatchRows, maxBatchBytes = 200, 1 << 20
 )
@@ -35,7 +35,7 @@ type RollbackStore interface {
 
 	PendingRollbacks(ctx context.Context) ([]store.Rollout, error)
 	ClearPendingRollback(ctx context.Context, id string) error
-	OrphanedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
+	AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
 	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)
 	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 		limit int) ([]store.Rollout, error)
@@ -50,8 +50,8 @@ type previousStates struct {
 	store     RollbackStore
 	encrypter Encrypter
 	codec     *rollback.Codec
-	// turn holds a value while a batch is being stored. The next batch fills up in the meantime.
-	turn chan struct{}
+	// batchSlot holds a value while a batch is being stored. The next batch fills up in the meantime.
+	batchSlot chan struct{}
 
 	rollbacksByOutcome *prometheus.CounterVec
 	notStored          prometheus.Counter
@@ -70,7 +70,7 @@ type stateBatch struct {
 
 func newPreviousStates(opts Options) *previousStates {
 	p := &previousStates{
-		store: opts.Rollbacks, encrypter: opts.Encrypter, codec: rollback.NewCodec(), turn: make(chan struct{}, 1),
+		store: opts.Rollbacks, encrypter: opts.Encrypter, codec: rollback.NewCodec(), batchSlot: make(chan struct{}, 1),
 		rollbacksByOutcome: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "fairlead", Subsystem: "bridge", Name: "group_rollbacks_total",
 			Help: "Finished rollbacks, by outcome: complete, or incomplete (a resource was not restored).",
@@ -87,8 +87,8 @@ func newPreviousStates(opts Options) *previousStates {
 	return p
 }
 
-// put stores a value in a row, and returns once the row is committed.
-func (p *previousStates) put(ctx context.Context, row store.PreviousState, value any) error {
+// storeState stores a value in a row, and returns once the row is committed.
+func (p *previousStates) storeState(ctx context.Context, row store.PreviousState, value any) error {
 	content, err := p.codec.Encode(value)
 	if err != nil {
 		return err
@@ -121,8 +121,8 @@ func (p *previousStates) storeBatch(ctx context.Context, batch *stateBatch) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), journalQueryTimeout)
 	defer cancel()
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.batchSlot <- struct{}{}:
+		defer func() { <-p.batchSlot }()
 	case <-ctx.Done():
 	}
 	p.mu.Lock()
@@ -133,9 +133,9 @@ func (p *previousStates) storeBatch(ctx context.Context, batch *stateBatch) {
 	batch.err = p.store.PutPreviousStates(ctx, batch.rows)
 }
 
-// get decodes the rows of one account into values, which are indexed by store.StatePart. It reports whether the state
-// before the change is stored.
-func (p *previousStates) get(ctx context.Context, id, account string, values ...any) (found bool, err error) {
+// loadState decodes the rows of one account into values, which are indexed by store.StatePart. It reports whether the
+// state before the change is stored.
+func (p *previousStates) loadState(ctx context.Context, id, account string, values ...any) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	rows, err := p.store.PreviousStates(ctx, id, account)

@@ -104,7 +104,7 @@ func (r memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Cha
 		if result = r.sendFollowUpWrite(ctx, op); !result.failedWith("Conflict") || attempt == maxRestoreAttempts {
 			return result
 		}
-		if current, result = r.read(ctx, c); !result.ok() {
+		if current, result = r.readLiveObject(ctx, c); !result.ok() {
 			return result
 		}
 	}

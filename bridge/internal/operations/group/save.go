@@ -16,6 +16,19 @@ import (
 // This file runs the Save action. The action writes the rollout's state to the journal, and then checks whether the
 // rollout must stop or wait.
 
+const (
+	// maxConcurrentSaves and maxConcurrentHeartbeats limit the database connections that rollouts use for their
+	// journals. Heartbeats have their own limit, so that large writes cannot delay the renewal of leases.
+	maxConcurrentSaves, maxConcurrentHeartbeats = 6, 4
+	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
+	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
+)
+
+// progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
+func (c *capacity) progressSaveDelay() time.Duration {
+	return min(time.Duration(c.runningRollouts.Load()-1)*progressSaveDelayPerRollout, maxProgressSaveDelay)
+}
+
 // save writes the rollout's state to the journal. It returns the rollout.Signals, which indicate whether the rollout
 // must stop or wait.
 func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {

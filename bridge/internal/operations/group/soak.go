@@ -23,8 +23,7 @@ type soakedObject struct {
 	// ReadyPods is the number of ready pods when a workload was last healthy. It is nil for other objects.
 	ReadyPods *int64 `json:"readyPods,omitempty"`
 	// Restarts has the restart count of each container that has restarted, by pod UID and container name. It is nil
-	// until
-	// the pods have been read. It is stored, so that a resumed rollout finds the crashes that no bridge has seen.
+	// until the pods have been read. It is stored, so that a resumed rollout finds the crashes that no bridge has seen.
 	Restarts map[string]int64 `json:"restarts,omitzero"`
 
 	restartsReadAt time.Time
@@ -118,7 +117,7 @@ func (c *healthChecker) soakObject(ctx context.Context, step plan.Step, duration
 	for {
 		start := time.Now()
 		o := c.readObjectStatus(ctx, step, version, time.Until(end))
-		if r := c.judgeSoakStatus(key, o); r.Code != rollout.Success {
+		if r := c.assessSoakStatus(key, o); r.Code != rollout.Success {
 			return r
 		}
 		previous := version
@@ -138,8 +137,8 @@ func (c *healthChecker) soakObject(ctx context.Context, step plan.Step, duration
 	}
 }
 
-// judgeSoakStatus returns what the status of an object means for a soak.
-func (c *healthChecker) judgeSoakStatus(key string, o objectStatus) rollout.Result {
+// assessSoakStatus returns what the status of an object means for a soak.
+func (c *healthChecker) assessSoakStatus(key string, o objectStatus) rollout.Result {
 	switch {
 	case o.result != nil:
 		return *o.result
@@ -147,8 +146,7 @@ func (c *healthChecker) judgeSoakStatus(key string, o objectStatus) rollout.Resu
 		return unknownHealth(o.problem)
 	}
 	// A workload that has lost no ready pod is only scaling, for example because of an autoscaler or a new node. That
-	// is
-	// neither a failure nor proof of health.
+	// is neither a failure nor proof of health.
 	before := c.detail.Objects[key].Soak.ReadyPods
 	if ready, desired := countPods(o.live); before != nil && ready >= min(*before, desired) {
 		return unknownHealth(o.problem)

@@ -2,14 +2,11 @@ package group
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -41,8 +38,8 @@ func (c *healthChecker) checkRestarts(ctx context.Context, key string, live plan
 	restarts := map[string]int64{}
 	for _, pod := range pods {
 		status := pod.NestedObject("status")
-		for _, container := range slices.Concat(objectsIn(status["containerStatuses"]), sidecarStatuses(pod)) {
-			name, count := container.StringField("name"), integerField(container, "restartCount")
+		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
+			name, count := container.StringField("name"), container.IntField("restartCount")
 			id := pod.NestedObject("metadata").StringField("uid") + "/" + name
 			if t.Soak.Restarts != nil && count > t.Soak.Restarts[id] {
 				return rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
@@ -57,11 +54,10 @@ func (c *healthChecker) checkRestarts(ctx context.Context, key string, live plan
 }
 
 // sidecarStatuses returns the statuses of the init containers that keep running. The other init containers do not
-// count,
-// because a pod that is added during the soak may retry them.
+// count, because a pod that is added during the soak may retry them.
 func sidecarStatuses(pod plan.Object) []plan.Object {
-	containers := objectsIn(pod.NestedObject("spec")["initContainers"])
-	return slices.DeleteFunc(objectsIn(pod.NestedObject("status")["initContainerStatuses"]), func(s plan.Object) bool {
+	containers := pod.NestedObject("spec").ListField("initContainers")
+	return slices.DeleteFunc(pod.NestedObject("status").ListField("initContainerStatuses"), func(s plan.Object) bool {
 		return !slices.ContainsFunc(containers, func(c plan.Object) bool {
 			return c.StringField("name") == s.StringField("name") && c.StringField("restartPolicy") == "Always"
 		})
@@ -71,7 +67,7 @@ func sidecarStatuses(pod plan.Object) []plan.Object {
 func restartProblem(workload plan.Ref, pod, container plan.Object) rollout.Problem {
 	cause := fmt.Sprintf("container %.63q restarted", container.StringField("name"))
 	if exit := container.NestedObject("lastState", "terminated"); exit != nil {
-		cause += fmt.Sprintf(", last exit code %d", integerField(exit, "exitCode"))
+		cause += fmt.Sprintf(", last exit code %d", exit.IntField("exitCode"))
 	}
 	return rollout.Problem{Reason: fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
 		Summary: fmt.Sprintf("%s: %s", workload, cause)}
@@ -86,12 +82,7 @@ func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pod
 	case selector == nil:
 		return nil, successResult(c.memberName)
 	}
-	// Ignore matchExpressions, because isPodOf removes the pods of other workloads anyway.
-	matchLabels := labels.Set{}
-	for name := range selector.NestedObject("matchLabels") {
-		matchLabels[name] = selector.NestedObject("matchLabels").StringField(name)
-	}
-	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: matchLabels.String()}
+	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: workload.PodSelector()}
 	a = c.groups.runOnMember(ctx, c.memberName,
 		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: callerOf(ctx)}, false)
 	if !a.ok() {
@@ -99,7 +90,7 @@ func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pod
 	}
 	var response plan.Object
 	response, a.err = a.decodeObject()
-	return slices.DeleteFunc(objectsIn(response["items"]), func(pod plan.Object) bool {
+	return slices.DeleteFunc(response.ListField("items"), func(pod plan.Object) bool {
 		return !isPodOf(pod, ref) || pod.NestedObject("metadata")["deletionTimestamp"] != nil
 	}), a
 }
@@ -107,7 +98,7 @@ func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pod
 // isPodOf reports whether a pod belongs to a workload. The selector does not show that, because all versions of a
 // ReplicaSet in a blue/green deploy share their selector.
 func isPodOf(pod plan.Object, workload plan.Ref) bool {
-	return slices.ContainsFunc(objectsIn(pod.NestedObject("metadata")["ownerReferences"]),
+	return slices.ContainsFunc(pod.NestedObject("metadata").ListField("ownerReferences"),
 		func(owner plan.Object) bool {
 			name := owner.StringField("name")
 			// A Deployment names each ReplicaSet after the hash of its pod template.
@@ -122,25 +113,7 @@ func isPodOf(pod plan.Object, workload plan.Ref) bool {
 func countPods(controller plan.Object) (ready, desired int64) {
 	status := controller.NestedObject("status")
 	if controller.Ref().HasKind("daemonSet") {
-		return integerField(status, "numberReady"), integerField(status, "desiredNumberScheduled")
+		return status.IntField("numberReady"), status.IntField("desiredNumberScheduled")
 	}
-	return integerField(status, "readyReplicas"), integerField(controller.NestedObject("spec"), "replicas")
-}
-
-// objectsIn returns the objects in a decoded JSON list.
-func objectsIn(list any) (objects []plan.Object) {
-	items, _ := list.([]any)
-	for _, item := range items {
-		if object, isObject := item.(map[string]any); isObject {
-			objects = append(objects, object)
-		}
-	}
-	return objects
-}
-
-// integerField returns a numeric field of an object that plan.Decode returned, or 0 if the field is missing.
-func integerField(o plan.Object, field string) int64 {
-	number, _ := o[field].(json.Number)
-	value, _ := number.Int64()
-	return value
+	return status.IntField("readyReplicas"), controller.NestedObject("spec").IntField("replicas")
 }

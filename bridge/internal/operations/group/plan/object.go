@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
@@ -104,6 +105,41 @@ func (o Object) NestedObject(path ...string) Object {
 func (o Object) StringField(field string) string {
 	value, _ := o[field].(string)
 	return value
+}
+
+// LookupInt returns an integer field, and reports whether the object has it. It also accepts a number such as 2.0,
+// which Clouddriver writes for an integer that it has read from a cluster.
+func (o Object) LookupInt(field string) (value int64, found bool) {
+	number, _ := o[field].(json.Number)
+	parsed, err := number.Float64()
+	return int64(parsed), err == nil
+}
+
+// IntField returns an integer field, or 0 if the object has no such field.
+func (o Object) IntField(field string) int64 {
+	value, _ := o.LookupInt(field)
+	return value
+}
+
+// ListField returns the objects in a field that is a list, such as the "items" of a List.
+func (o Object) ListField(field string) (objects []Object) {
+	list, _ := o[field].([]any)
+	for _, item := range list {
+		if fields, isMap := item.(map[string]any); isMap {
+			objects = append(objects, fields)
+		}
+	}
+	return objects
+}
+
+// PodSelector returns the label selector for the pods of a workload. It ignores matchExpressions, so it may match more
+// pods than the workload has.
+func (o Object) PodSelector() string {
+	set, matchLabels := labels.Set{}, o.NestedObject("spec", "selector", "matchLabels")
+	for name := range matchLabels {
+		set[name] = matchLabels.StringField(name)
+	}
+	return set.String()
 }
 
 // Annotation returns the value of an annotation, or "".

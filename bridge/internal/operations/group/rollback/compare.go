@@ -57,8 +57,7 @@ func withLastApplied(o, source plan.Object) plan.Object {
 }
 
 // restorableFields returns the fields of an object that a rollback may write. It omits the status, and the metadata
-// that
-// the API server and the built-in controllers maintain.
+// that the API server and the built-in controllers maintain.
 func restorableFields(o plan.Object) plan.Object {
 	annotations := map[string]any{}
 	for name, value := range o.NestedObject("metadata", "annotations") {
@@ -195,50 +194,4 @@ func mergePatch(from, to plan.Object) plan.Object {
 		}
 	}
 	return patch
-}
-
-func uidOf(o plan.Object) string { return o.NestedObject("metadata").StringField("uid") }
-
-// ResourceVersion returns the resourceVersion of an object, or "" if the object is nil.
-func ResourceVersion(o plan.Object) string {
-	return o.NestedObject("metadata").StringField("resourceVersion")
-}
-
-func isTerminating(o plan.Object) bool { return o.NestedObject("metadata")["deletionTimestamp"] != nil }
-
-// replicasOf returns spec.replicas, or -1 if the object has no such field.
-func replicasOf(o plan.Object) int64 { return intField(o.NestedObject("spec"), "replicas") }
-
-// intField returns the value of an integer field, or -1 if there is no such field.
-func intField(o plan.Object, name string) int64 {
-	number, _ := o[name].(json.Number)
-	if value, err := number.Float64(); err == nil {
-		return int64(value)
-	}
-	return -1
-}
-
-// Items returns the objects in a field that is a list, such as the "items" of a List.
-func Items(o plan.Object, field string) (items []plan.Object) {
-	list, _ := o[field].([]any)
-	for _, item := range list {
-		if fields, isMap := item.(map[string]any); isMap {
-			items = append(items, fields)
-		}
-	}
-	return items
-}
-
-func ownersOf(o plan.Object) []plan.Object {
-	return Items(o.NestedObject("metadata"), "ownerReferences")
-}
-
-func hasController(o plan.Object) bool {
-	return slices.ContainsFunc(ownersOf(o), func(owner plan.Object) bool { return owner["controller"] == true })
-}
-
-func isOwnedBy(o, owner plan.Object) bool {
-	return slices.ContainsFunc(ownersOf(o), func(ref plan.Object) bool {
-		return ref.StringField("uid") == uidOf(owner)
-	})
 }

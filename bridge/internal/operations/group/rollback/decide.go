@@ -134,8 +134,7 @@ const (
 )
 
 // Decide returns what to do with an object, given its live state, which is nil if it does not exist. interrupted is
-// true
-// if an earlier attempt of the rollback may have stopped between two writes.
+// true if an earlier attempt of the rollback may have stopped between two writes.
 func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	live = withoutRebuiltAnnotation(live)
 	switch {
@@ -148,7 +147,7 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case !c.outcomeKnown:
 		var inferred bool
 		if c.after, inferred = c.inferAfter(live); !inferred {
-			return Decision{State: Changed,
+			return Decision{State: Superseded,
 				Reason: "the rollout's result is unknown, and the resource may have a newer change"}
 		}
 	}
@@ -158,10 +157,10 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case uidOf(c.before) != uidOf(c.after):
 		return c.decideDeleted(live, interrupted)
 	case live == nil || isTerminating(live):
-		return Decision{State: Changed, Reason: "it was deleted after the rollout"}
+		return Decision{State: Superseded, Reason: "it was deleted after the rollout"}
 	case uidOf(live) != uidOf(c.after) && !hasSameContent(c.after, live):
 		// The UID alone does not decide, because the rollback of a later rollout may have created the object again.
-		return Decision{State: Changed, Reason: reasonChanged}
+		return Decision{State: Superseded, Reason: reasonChanged}
 	}
 	return c.decideUpdated(live)
 }
@@ -178,7 +177,7 @@ func (c Change) decideCreated(live plan.Object) Decision {
 	case holdsData(c.Ref):
 		return Decision{State: Kept, Reason: "it can hold data"}
 	case uidOf(live) != uidOf(c.after) || !hasSameContent(c.after, live):
-		return Decision{State: Changed, Reason: reasonChanged}
+		return Decision{State: Superseded, Reason: reasonChanged}
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Kept, Reason: "removing it would delete its volume claims"}
 	case c.hasOperatorFinalizers(live):
@@ -204,7 +203,7 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case isTerminating(live):
 		return Decision{State: Failed, Reason: "it is still being deleted"}
 	case live == nil && c.after != nil && !interrupted:
-		return Decision{State: Changed, Reason: "it was deleted after the rollout"}
+		return Decision{State: Superseded, Reason: "it was deleted after the rollout"}
 	case live == nil:
 		return c.decideCreation(Create)
 	case !isRolloutsObject && hasSameContent(c.before, live):
@@ -213,7 +212,7 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 		// An earlier attempt created the object, but did not restore the annotation.
 		return Decision{Action: Update, State: Restored, Target: withLastApplied(live, c.before)}
 	case !isRolloutsObject || !hasSameContent(c.after, live):
-		return Decision{State: Changed, Reason: reasonChanged}
+		return Decision{State: Superseded, Reason: reasonChanged}
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Failed, Reason: "recreating it would delete its volume claims"}
 	case c.hasOperatorFinalizers(live):
@@ -239,11 +238,11 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 	scaledByOthers := wanted != replicasOf(after) && wanted != replicasOf(target)
 	switch {
 	case conflict || scaledByOthers && c.Intent.OnlyScales():
-		return Decision{State: Changed, Reason: reasonChanged}
+		return Decision{State: Superseded, Reason: reasonChanged}
 	case equal(map[string]any(target), map[string]any(current)):
 		d.Action = NoAction
 	case !c.Intent.OnlyScales() && !c.Intent.IsTrafficPatch && hasNewerContent(c.Ref, before, target):
-		return Decision{State: Changed, Reason: reasonChanged}
+		return Decision{State: Superseded, Reason: reasonChanged}
 	case replicasOf(target) < had && (deletesClaims(live, "whenScaled") || deletesClaims(target, "whenScaled")):
 		d.Target, d.State = target.WithReplicas(had), Failed
 		d.Reason = "its replicas were not restored, because scaling down would delete volume claims"
@@ -261,8 +260,7 @@ func holdsData(ref plan.Ref) bool {
 }
 
 // hasOperatorFinalizers reports whether a live object is a custom resource with finalizers. Its operator may then
-// delete
-// an external resource with the object, such as a database or a topic.
+// delete an external resource with the object, such as a database or a topic.
 func (c Change) hasOperatorFinalizers(live plan.Object) bool {
 	finalizers, _ := live.NestedObject("metadata")["finalizers"].([]any)
 	return !c.Ref.IsNativeKind() && len(finalizers) > 0

@@ -2,10 +2,7 @@ package rollback
 
 import (
 	"slices"
-	"strconv"
 	"strings"
-
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 )
@@ -81,43 +78,4 @@ func refersTo(value any, field string, ref plan.Ref) bool {
 			strings.ToLower(plan.NormalizeKind(ref.Kind)))
 	}
 	return false
-}
-
-// PodSelector returns the label selector for the pods of a workload. It may match more pods than the workload has.
-func PodSelector(workload plan.Object) string {
-	set, matchLabels := labels.Set{}, workload.NestedObject("spec", "selector", "matchLabels")
-	for name := range matchLabels {
-		set[name] = matchLabels.StringField(name)
-	}
-	return set.String()
-}
-
-// BlockingPods returns the pods that keep a restored StatefulSet from rolling back. The controller waits for a pod to
-// become ready before it replaces the pod, so a broken pod of the rollout's revision must be deleted. See "Forced
-// rollback" in the Kubernetes documentation of StatefulSets.
-func (c Change) BlockingPods(set plan.Object, pods []plan.Object) (blocking []plan.Object) {
-	spec, status := set.NestedObject("spec"), set.NestedObject("status")
-	if spec.NestedObject("updateStrategy").StringField("type") == "OnDelete" ||
-		intField(status, "observedGeneration") < intField(set.NestedObject("metadata"), "generation") ||
-		!equal(spec["template"], c.before.NestedObject("spec")["template"]) {
-		return nil
-	}
-	previous := c.before.NestedObject("status")
-	goodRevisions := []string{"", status.StringField("updateRevision"), previous.StringField("currentRevision"),
-		previous.StringField("updateRevision")}
-	partition := intField(spec.NestedObject("updateStrategy", "rollingUpdate"), "partition")
-	for _, pod := range pods {
-		ordinal, err := strconv.ParseInt(strings.TrimPrefix(pod.Ref().Name, c.Ref.Name+"-"), 10, 64)
-		if err == nil && ordinal >= partition && isOwnedBy(pod, set) && !isTerminating(pod) &&
-			!hasCondition(pod, "Ready") && !slices.Contains(goodRevisions, pod.Labels()["controller-revision-hash"]) {
-			blocking = append(blocking, pod)
-		}
-	}
-	return blocking
-}
-
-func hasCondition(o plan.Object, name string) bool {
-	return slices.ContainsFunc(Items(o.NestedObject("status"), "conditions"), func(condition plan.Object) bool {
-		return condition.StringField("type") == name && condition.StringField("status") == "True"
-	})
 }

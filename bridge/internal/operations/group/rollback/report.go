@@ -22,13 +22,13 @@ const (
 	Removed   ObjectState = "removed"
 	// Kept means that a rollback leaves the object by design, for example because it holds data.
 	Kept ObjectState = "kept"
-	// Changed means that the object has a newer change.
-	Changed ObjectState = "changed"
-	Failed  ObjectState = "failed"
+	// Superseded means that the object has a newer change.
+	Superseded ObjectState = "changed"
+	Failed     ObjectState = "failed"
 )
 
 // IsProblem reports whether the object makes a rollback incomplete.
-func (s ObjectState) IsProblem() bool { return s == Changed || s == Failed }
+func (s ObjectState) IsProblem() bool { return s == Superseded || s == Failed }
 
 // MemberState is the result of a rollback for one member.
 type MemberState string
@@ -110,7 +110,7 @@ func (r *Report) HasUndoneRollout() bool {
 func (r *Report) MayHaveChangedMembers() bool {
 	return r != nil && (r.State != Incomplete || slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		return m.IsRestored() || m.Reason != "" || slices.ContainsFunc(m.Objects, func(o ObjectResult) bool {
-			return o.State != Changed && o.State != Kept
+			return o.State != Superseded && o.State != Kept
 		})
 	}))
 }

@@ -136,8 +136,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 }
 
 // mustWaitForFinalPoll reports whether a rollout whose last wave has ended must wait for Orca before it succeeds. Only
-// a
-// later poll proves that the pipeline was not canceled during that wave, which would require an automatic rollback.
+// a later poll proves that the pipeline was not canceled during that wave, which would require an automatic rollback.
 func (m *Machine) mustWaitForFinalPoll(now time.Time) bool {
 	if m.gate.waveEndedAt.IsZero() {
 		m.gate.waveEndedAt = now

@@ -5,8 +5,7 @@ import "time"
 // Config is the policy of one rollout.
 type Config struct {
 	// PlanWaves divides the members that passed the dry run, which are the pending members, into waves. An error
-	// rejects
-	// the rollout. Resume does not need PlanWaves.
+	// rejects the rollout. Resume does not need PlanWaves.
 	PlanWaves   func(members []Member) (WavePlan, error)
 	MaxFailures int
 	// MaxConcurrent limits the number of members in which a dry run or an apply runs at the same time.

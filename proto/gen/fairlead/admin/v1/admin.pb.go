@@ -8571,7 +8571,7 @@ type Group struct {
 	Since      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The newest rollout of the last seven days, if any. ListRollouts has the details.
 	Last *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
-	// Why every rollout is rejected: the selector of a wave matches no member, or two selectors match the same member.
+	// Why every rollout is rejected: a wave or an override matches no member, or two waves match the same member.
 	// Empty if the waves are valid.
 	WaveProblem   string `protobuf:"bytes,8,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -1,0 +1,54 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+)
+
+// This file reads and restores the rows of a group's desired state for a rollback.
+
+var (
+	findGroupObjectsStmt = statement{
+		name: "find group objects", indexName: "PRIMARY",
+		text: `SELECT object, sealed, scaled, stale, user, told FROM {table}
+ WHERE grp = ? AND object IN ({list})`,
+	}
+	restoreGroupObjectStmt = statement{
+		name: "restore group object", indexName: "PRIMARY",
+		text: `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
+ VALUES (?, ?, ?, ?, ?, ?, ?) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = VALUES(scaled),
+ stale = VALUES(stale), user = VALUES(user), told = VALUES(told)`,
+	}
+)
+
+// FindGroupObjects returns the objects of a group's desired state that have the given keys. The query uses the primary
+// key.
+func (s *Store) FindGroupObjects(ctx context.Context, group string, keys []string) (list []GroupObject, err error) {
+	for batch := range slices.Chunk(keys, maxStatementRows) {
+		args := []any{group}
+		for _, key := range batch {
+			args = append(args, key)
+		}
+		query := findGroupObjectsStmt.render("fairlead_group_object", "?", len(batch))
+		err := s.eachRow(ctx, query, args, func(rows *sql.Rows) error {
+			o := GroupObject{Group: group}
+			err := rows.Scan(&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User,
+				&o.AppliedAt)
+			list = append(list, o)
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
+		}
+	}
+	return list, nil
+}
+
+// RestoreGroupObject stores every field of an object that FindGroupObjects returned earlier.
+func (s *Store) RestoreGroupObject(ctx context.Context, o GroupObject) error {
+	_, err := s.db.ExecContext(ctx, restoreGroupObjectStmt.text,
+		o.Group, o.Object, o.EncryptedManifest, o.Replicas, o.UntrackedChangeCount, o.User, o.AppliedAt)
+	return wrapGroupObjectError(o, err)
+}
