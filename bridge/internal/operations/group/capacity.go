@@ -30,6 +30,9 @@ const (
 	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
 	// the clusters are, they allow 640 operations per second.
 	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
+	// busyMemberCount is the number of dry runs and applies above which rollouts divide maxActiveMembers between them.
+	// Each rollout keeps at least minConcurrentMembers.
+	busyMemberCount, maxActiveMembers, minConcurrentMembers = 256, 512, 4
 	// operationQueueTimeout is how long an operation waits for capacity.
 	operationQueueTimeout = 10 * time.Minute
 )
@@ -41,7 +44,8 @@ type capacity struct {
 	operations, watches, rollbacks shareQueue
 	saveSlots, heartbeatSlots      chan struct{}
 	largeListSlots                 chan struct{}
-	runningRollouts                atomic.Int64
+	// activeMembers counts the dry runs and applies of all rollouts, including those that wait for admission.
+	runningRollouts, activeMembers atomic.Int64
 	// applies admits an Apply before operations does, within lower limits (applyShareOf).
 	applies *admission.Queue
 	// comparisonSlots, listBytes and largeListSlot limit the memory of previews and drift checks.
@@ -166,3 +170,11 @@ func (g *Groups) admissionRequest(ctx context.Context, queue shareQueue, member 
 	return r
 }
 
+// maxMembersPerRollout returns the number of members in which a rollout may run a dry run or an apply. The number is
+// lower on a busy bridge, where further actions would only use memory and delay health checks in the same queue.
+func (c *capacity) maxMembersPerRollout() int {
+	if c.activeMembers.Load() < busyMemberCount {
+		return maxConcurrentMembers
+	}
+	return min(max(maxActiveMembers/int(max(c.runningRollouts.Load(), 1)), minConcurrentMembers), maxConcurrentMembers)
+}

@@ -73,6 +73,7 @@ func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (ex
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
 			m.Stop("the command timed out")
 		}
+		m.SetMaxConcurrent(e.groups.capacity.maxMembersPerRollout())
 		for _, action := range m.Next(time.Now()) {
 			switch a := action.(type) {
 			case rollout.Finish:
@@ -99,13 +100,13 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 	m := d.machine
 	switch a := action.(type) {
 	case rollout.DryRun:
-		d.actionGoroutines.Go(func() {
+		d.goMemberAction(func() {
 			r := d.dryRun(ctx, a.Member)
 			d.sendEvent(func() { m.RecordDryRunResult(a.Member, r) })
 		})
 	case rollout.Apply:
 		d.writesInFlight++
-		d.actionGoroutines.Go(func() {
+		d.goMemberAction(func() {
 			workCtx, cancel := d.workCtx, func() {}
 			if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 				workCtx, cancel = context.WithDeadline(workCtx, deadline)
@@ -149,6 +150,15 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			})
 		})
 	}
+}
+
+// goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.
+func (d *actionDriver) goMemberAction(action func()) {
+	d.groups.capacity.activeMembers.Add(1)
+	d.actionGoroutines.Go(func() {
+		defer d.groups.capacity.activeMembers.Add(-1)
+		action()
+	})
 }
 
 // mayChange calls Machine.MayChange on behalf of an action's goroutine.

@@ -37,7 +37,8 @@ func (b *bench) measure(ctx context.Context) error {
 		return err
 	}
 	b.Logf("starting %d rollouts", b.groups)
-	var stages, beside []time.Duration
+	var stages []time.Duration
+	var beside []deployTime
 	var after usage
 	var total time.Duration
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -102,17 +103,17 @@ func (b *bench) deployToGroups(ctx context.Context) ([]time.Duration, error) {
 
 // deployToSingleAccount deploys a new image for as long as more returns true, and returns the duration of each deploy.
 func (b *bench) deployToSingleAccount(ctx context.Context, tag string,
-	more func(n int) bool) (durations []time.Duration, err error) {
+	more func(n int) bool) (durations []deployTime, err error) {
 	for n := 0; ; n++ {
 		if err := backoff.Sleep(ctx, singleDeployInterval); err != nil || !more(n) {
 			return durations, err
 		}
-		start := time.Now()
 		image := fmt.Sprintf("registry.example.com/shop/web:%s-%d", tag, n)
-		if err := b.plugin.deployToAccount(ctx, b.env.Agents[0].Cluster, image); err != nil {
+		t, err := b.plugin.deployToAccount(ctx, b.env.Agents[0].Cluster, image)
+		if err != nil {
 			return nil, err
 		}
-		durations = append(durations, time.Since(start))
+		durations = append(durations, t)
 	}
 }
 
@@ -127,15 +128,30 @@ func (b *bench) recordUsage(before, after usage) {
 	b.recordAtMost("peak memory of the bridge", after.peakBridgeMiB, setup.BridgeMemoryLimitMiB, "MiB")
 }
 
-func (b *bench) recordSlowdown(idle, beside []time.Duration) {
+// recordSlowdown compares the deploys to the single account. It also records their applies alone, because most of a
+// deploy's time is spent in the cluster.
+func (b *bench) recordSlowdown(idle, beside []deployTime) {
 	for _, p := range []int{50, 90} {
-		value, baseline := milliseconds(percentile(beside, p)), milliseconds(percentile(idle, p))
+		idleApplied, idleStable := deployPercentiles(idle, p)
+		applied, stable := deployPercentiles(beside, p)
 		b.Record(figure.Measurement{
 			Description: fmt.Sprintf("single-account deploy beside the rollouts and idle, p%d of %d", p, len(beside)),
-			Value:       value, Baseline: baseline, Unit: "ms",
-			Target: fmt.Sprintf("≤ %d×", maxSlowdown), Met: figure.AtMost(value, maxSlowdown*baseline),
+			Value:       stable, Baseline: idleStable, Unit: "ms",
+			Target: fmt.Sprintf("≤ %d×", maxSlowdown), Met: figure.AtMost(stable, maxSlowdown*idleStable),
+		})
+		b.Record(figure.Measurement{
+			Description: fmt.Sprintf("its apply alone, p%d", p), Value: applied, Baseline: idleApplied, Unit: "ms",
 		})
 	}
+}
+
+// deployPercentiles returns a percentile of both durations, in milliseconds.
+func deployPercentiles(times []deployTime, p int) (applied, stable float64) {
+	var applies, deploys []time.Duration
+	for _, t := range times {
+		applies, deploys = append(applies, t.applied), append(deploys, t.stable)
+	}
+	return milliseconds(percentile(applies, p)), milliseconds(percentile(deploys, p))
 }
 
 func (b *bench) record(description string, value float64, unit string) {

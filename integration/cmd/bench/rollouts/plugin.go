@@ -103,15 +103,21 @@ func (p *pluginClient) rollOut(ctx context.Context, group, id string) error {
 }
 
 // deployToAccount runs one Deploy stage on a single account: the apply, and then the status reads.
-func (p *pluginClient) deployToAccount(ctx context.Context, account, image string) error {
+func (p *pluginClient) deployToAccount(ctx context.Context, account, image string) (t deployTime, err error) {
 	const name = "single"
-	id := rand.Text()
+	id, start := rand.Text(), time.Now()
 	if _, err := p.execute(ctx, &clouddriverv1.ExecuteRequest{Account: account, Execution: id + ":stage:" + deployTask,
 		Arguments: applyArguments(), Stdin: deploymentManifest(name, image)}); err != nil {
-		return err
+		return t, err
 	}
-	return p.awaitStable(ctx, account, name, id)
+	t.applied = time.Since(start)
+	err = p.awaitStable(ctx, account, name, id)
+	t.stable = time.Since(start)
+	return t, err
 }
+
+// deployTime is how long a deploy took until its apply returned, and until the Deployment was stable.
+type deployTime struct{ applied, stable time.Duration }
 
 // awaitStable reads a Deployment until it is healthy. Like the plugin, it asks for a hold after the first read.
 func (p *pluginClient) awaitStable(ctx context.Context, account, name, execution string) error {

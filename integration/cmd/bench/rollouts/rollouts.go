@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	_ "github.com/go-sql-driver/mysql" // This registers the database driver.
@@ -72,8 +73,8 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	if err := b.measure(ctx); err != nil {
 		return err
 	}
-	b.PrintTable(fmt.Sprintf("%d concurrent three-wave rollouts, each to %d of %d simulated clusters", b.groups,
-		membersPerGroup, b.clusterCount()))
+	b.PrintTable(fmt.Sprintf("%d concurrent three-wave rollouts, each to %d of %d simulated clusters, on %d cores",
+		b.groups, membersPerGroup, b.clusterCount(), runtime.NumCPU()))
 	fmt.Println("\nThis is not like for like with KubeFleet's benchmark, whose members are real API servers.")
 	return nil
 }

@@ -120,6 +120,9 @@ func (m *Machine) Next(now time.Time) (actions []Action) {
 	return append(actions, m.saveOrFinish(now)...)
 }
 
+// SetMaxConcurrent replaces Config.MaxConcurrent, which must be positive. Actions in flight continue.
+func (m *Machine) SetMaxConcurrent(n int) { m.cfg.MaxConcurrent = n }
+
 // Stop prevents further changes from starting. The rollout ends when the changes in flight have finished.
 func (m *Machine) Stop(reason string) {
 	if m.state.Outcome == Running && !m.state.Stopping {
