@@ -77,8 +77,7 @@ func TestSoak_WatchesCanary(t *testing.T) {
 }
 
 // deployUntilSoaking starts a rollout and waits until the canary's first soak check has passed. The channel receives
-// the
-// command's error.
+// the command's error.
 func (s *soakFixture) deployUntilSoaking(t *testing.T, app, soak string) <-chan error {
 	t.Helper()
 	ctx := must.Context(t, 5*time.Minute)

@@ -13,8 +13,7 @@ import (
 // This file bounds the desired state of groups.
 
 // maxGroupObjectsWithVersions is the size beyond which a group loses its oldest superseded versions, so that they do
-// not
-// displace objects that are still in use.
+// not displace objects that are still in use.
 const maxGroupObjectsWithVersions = MaxGroupObjects * 9 / 10
 
 // versionSuffixPattern matches the version that Clouddriver appends to the name of a versioned object.

@@ -66,8 +66,7 @@ func (s *Store) ClearPendingRollback(ctx context.Context, id string) error {
 }
 
 // AbandonedRollbacks returns the unfinished rollbacks whose owner has written nothing for longer than timeout. The
-// query
-// uses the index state_seen_idx.
+// query uses the index state_seen_idx.
 func (s *Store) AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]Rollout, error) {
 	return s.queryRollouts(ctx, selectNoBlobs, abandonedRollbacksStmt.text, timeout.Milliseconds(), RollbackVerb)
 }

@@ -43,14 +43,16 @@ var errBusy = errors.New("the operation was not started because the bridge is bu
 type capacity struct {
 	operations, watches, rollbacks shareQueue
 	saveSlots, heartbeatSlots      chan struct{}
-	largeListSlots                 chan struct{}
+	// rollbackListSlots limits the large lists that rollbacks hold while they search for dependents.
+	rollbackListSlots chan struct{}
 	// activeMembers counts the dry runs and applies of all rollouts, including those that wait for admission.
 	runningRollouts, activeMembers atomic.Int64
 	// applies admits an Apply before operations does, within lower limits (applyShareOf).
 	applies *admission.Queue
-	// comparisonSlots, listBytes and largeListSlot limit the memory of previews and drift checks.
-	comparisonSlots, largeListSlot chan struct{}
-	listBytes                      atomic.Int64
+	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
+	// not fit in listBytes takes comparisonListSlot.
+	comparisonSlots, comparisonListSlot chan struct{}
+	listBytes                           atomic.Int64
 }
 
 // applyShareOf returns the part of a limit that Apply actions may use. An Apply can wait for minutes, for example for a
@@ -85,16 +87,16 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		return shareQueue{Queue: q, share: share}
 	}
 	return &capacity{
-		operations:     newQueue("operations", operationShare, maxStartingOperations, applies),
-		watches:        newQueue("watches", watchShare, 0, nil),
-		rollbacks:      newQueue("rollbacks", rollbackShare, maxStartingOperations, nil),
-		saveSlots:      make(chan struct{}, maxConcurrentSaves),
-		largeListSlots: make(chan struct{}, maxLargeLists),
-		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats),
-		applies:        applies,
+		operations:        newQueue("operations", operationShare, maxStartingOperations, applies),
+		watches:           newQueue("watches", watchShare, 0, nil),
+		rollbacks:         newQueue("rollbacks", rollbackShare, maxStartingOperations, nil),
+		saveSlots:         make(chan struct{}, maxConcurrentSaves),
+		rollbackListSlots: make(chan struct{}, maxLargeLists),
+		heartbeatSlots:    make(chan struct{}, maxConcurrentHeartbeats),
+		applies:           applies,
 
-		comparisonSlots: make(chan struct{}, maxConcurrentComparisons),
-		largeListSlot:   make(chan struct{}, 1),
+		comparisonSlots:    make(chan struct{}, maxConcurrentComparisons),
+		comparisonListSlot: make(chan struct{}, 1),
 	}
 }
 

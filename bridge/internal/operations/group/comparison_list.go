@@ -22,8 +22,8 @@ func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan
 		return result
 	}
 	select {
-	case shared.largeListSlot <- struct{}{}:
-		defer func() { <-shared.largeListSlot }()
+	case shared.comparisonListSlot <- struct{}{}:
+		defer func() { <-shared.comparisonListSlot }()
 		return c.visitList(op, newObjectBuffer(), visit)
 	case <-c.ctx.Done():
 		return memberResult{member: c.member, err: c.ctx.Err()}

@@ -32,9 +32,9 @@
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
 // Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
 // capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
-// read can skip.
-// Reads start in read.go, read_health.go and planning.go. preview.go ("fairlead diff") and drift_check.go compare
-// manifests with live objects without starting a rollout. They share comparison.go and comparison_list.go.
+// read can skip. Reads start in read.go, read_health.go and planning.go. preview.go ("fairlead diff") and
+// drift_check.go compare manifests with live objects without starting a rollout. They share comparison.go and
+// comparison_list.go.
 //
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and

@@ -57,8 +57,8 @@ func (r memberRestorer) findDependent(ctx context.Context, kind string, live pla
 	result := r.listNamespace(ctx, kind, live.Ref().Namespace, maxSmallListBytes)
 	if result.truncated {
 		select {
-		case r.groups.capacity.largeListSlots <- struct{}{}:
-			defer func() { <-r.groups.capacity.largeListSlots }()
+		case r.groups.capacity.rollbackListSlots <- struct{}{}:
+			defer func() { <-r.groups.capacity.rollbackListSlots }()
 		case <-ctx.Done():
 			return "", memberResult{err: ctx.Err()}
 		}

@@ -23,8 +23,7 @@ const (
 	// rollbackHeartbeatInterval is how often a rollback writes to the journal and checks for a stop request.
 	rollbackHeartbeatInterval = time.Second
 	// abandonedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over.
-	// It
-	// is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
+	// It is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
 	abandonedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
 	// maxRollbackHealthTimeout limits how long a rollback waits for restored workloads.
 	maxRollbackHealthTimeout = 10 * time.Minute

@@ -22,13 +22,11 @@ type Limits struct {
 	// MaxTotal limits the admitted requests.
 	MaxTotal int
 	// MaxPerAgent limits the admitted requests of one agent. It does not apply to an account that has no admitted
-	// request,
-	// so that an unresponsive cluster cannot block the agent's other accounts. Agents make the same exception.
+	// request, so that an unresponsive cluster cannot block the agent's other accounts. Agents make the same exception.
 	MaxPerAgent int
 	// MaxStarting limits the requests that were admitted less than StartTimeout ago. Requests that end quickly are
-	// bound by
-	// the CPU, and running more of them at once only delays all other work. A request that takes longer is waiting for
-	// its cluster, so it no longer counts. Zero means no limit.
+	// bound by the CPU, and running more of them at once only delays all other work. A request that takes longer is
+	// waiting for its cluster, so it no longer counts. Zero means no limit.
 	MaxStarting  int
 	StartTimeout time.Duration
 }
