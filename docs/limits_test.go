@@ -30,7 +30,9 @@ The [bridge configuration reference](bridge-configuration.md) lists the defaults
 	fixedLimitsHeader = `
 ## Fixed limits
 
-The following limits are not configurable.
+The following limits are not configurable. Groups have further limits on [rollouts](groups.md#limits),
+[capacity](group-capacity.md), [values](group-values.md#limits), [diffs](group-diff.md#limits), and
+[rollbacks](group-rollback.md#stored-state).
 `
 	// comparisonSection uses ~ in place of the backtick, which a raw string cannot contain.
 	comparisonSection = `
