@@ -38,7 +38,7 @@ var mutatingCalls = map[string]struct {
 	"DeleteGroup":            {`{"name":"gone"}`, "group.delete", "gone", "no such group"},
 	"SyncGroup":              {`{"group":"gone"}`, "group.sync", "gone", "no such group"},
 	"RollBackRollout":        {`{"group":"gone"}`, "group.rollback", "gone", "no such group"},
-	"DiffManifests":          {`{"account":"gone"}`, "account.diff", "gone", `account "gone" not found`},
+	"DiffManifests":          {`{"account":"gone"}`, "account.diff", "gone", `account or group "gone" not found`},
 	"GetGroupDrift":          {`{"group":"gone"}`, "group.drift", "gone", "no such group"},
 	"AbortRollouts":          {`{"group":"gone"}`, "group.abort", "gone", "no such group"},
 	"ReleaseGroups":          {`{}`, "group.release", "", "ok"},
