@@ -79,15 +79,20 @@ func (g *Groups) RunCleanup(ctx context.Context) error {
 // mayBePlanning reports whether a rollout may lack a heartbeat only because no bridge runs it while the plugin computes
 // plans. Such a rollout is between two batches of members, and Orca still polls its task.
 func (g *Groups) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
-	var summary rolloutSummary
-	if row.HeartbeatAge > planningTimeout || row.StopReason != "" ||
-		json.Unmarshal([]byte(row.Plan), &summary) != nil ||
-		summary.State == nil || summary.State.CountMembers(rollout.Pending) == 0 ||
-		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) > 0 {
+	if row.HeartbeatAge > planningTimeout || row.StopReason != "" || !isBetweenBatches(row) {
 		return false, nil
 	}
 	signals, err := g.Journal.RolloutSignals(ctx, row.ID)
 	return signals.TaskWasPolled && signals.TimeSinceLastPoll < cleanupInterval, err
+}
+
+// isBetweenBatches reports whether a rollout has members left to start and none in progress. It returns false for an
+// unreadable record, which no bridge can resume and which must not block the cleanup of other rollouts.
+func isBetweenBatches(row store.Rollout) bool {
+	var summary rolloutSummary
+	return json.Unmarshal([]byte(row.Plan), &summary) == nil && summary.State != nil &&
+		summary.State.CountMembers(rollout.Pending) > 0 &&
+		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) == 0
 }
 
 func (g *Groups) cleanUpJournal(ctx context.Context) error {
