@@ -1,10 +1,13 @@
-// Package redact keeps Secret values out of what the bridge stores about operations.
+// Package redact keeps Secret values out of what the bridge stores about operations, and out of the messages
+// that it returns to callers.
 //
 // API servers, admission webhooks and kubectl quote the request in errors and warnings, in forms that cannot be
-// enumerated. So the package works with allow lists instead of searching messages for values.
+// enumerated. So stored messages come from allow lists (message.go, fields.go). The caller of an operation needs the
+// cluster's explanation, and gets it without the quoted objects and without the request's own values (echo.go).
 //
 // Invariants:
 //   - an operation may touch a Secret unless every kind in it is known to be another kind;
-//   - a redacted message comes from a fixed set, and no part of it is copied from the cluster's message;
-//   - redaction is idempotent, and never turns a failure into an empty message, which would mean success.
+//   - a stored message comes from a fixed set, and no part of it is copied from the cluster's message;
+//   - redacting a stored message again does not change it;
+//   - redaction never turns a failure into an empty message, which would mean success.
 package redact

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/wake"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -210,6 +211,8 @@ const maxOperationBytes = limits.OperationBytes
 //   - a *DisconnectedError, if the operation did not start because no agent was connected;
 //   - the error from Config.CheckFreeze;
 //   - the error from writing to output, in which case the operation was canceled.
+//
+// If op may touch a Secret, the outcome's messages omit the objects and values that the cluster quoted.
 func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	// Reject dry runs too, so that a group detects a frozen member before it changes any member.
@@ -288,6 +291,9 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if len(outcome.GetFailures())+len(outcome.GetWarnings())+len(outcome.GetNotes()) > 0 && record.mayTouchSecret() {
+		outcome = redact.Outcome(op, outcome)
 	}
 	return outcome, nil
 }

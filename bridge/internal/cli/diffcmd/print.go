@@ -3,6 +3,7 @@ package diffcmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
@@ -104,6 +105,21 @@ func (p printer) printTotals(noun string, unchanged int) {
 	case compared == 0:
 		fmt.Fprintf(p.w, "Checked 0 of %s.\n", clusters)
 	default:
-		fmt.Fprintf(p.w, "Checked %d of %s; %d of %s unchanged.\n", compared, clusters, unchanged, resources)
+		fmt.Fprintf(p.w, "Checked %d of %s; %d of %s unchanged%s.\n", compared, clusters, unchanged, resources,
+			p.formatUnchecked())
 	}
+}
+
+// formatUnchecked returns a suffix that counts the resources with an unknown result in any cluster.
+func (p printer) formatUnchecked() string {
+	count := 0
+	for _, resource := range p.report.Resources {
+		if slices.ContainsFunc(resource.Variants, func(v diff.Variant) bool { return v.Action == diff.Unknown }) {
+			count++
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d not checked", count)
 }

@@ -62,7 +62,8 @@ func TestChange_FailuresStopNextWave(t *testing.T) {
 		w.intercept = failing
 		_, problem := w.run(t, applyOp, true)
 		if len(w.changed) != 3 || !strings.Contains(problem,
-			"stopped in wave 2 of 3 (3 of 30 clusters changed, 27 not started):\n  shop-01: ") {
+			"stopped in wave 2 of 3 (3 of 30 clusters changed, 27 not started):\n"+
+				"  Error from server (InternalError): no leader in shop-01 and shop-02") {
 			t.Errorf("changed %v\n%s", w.changed, problem)
 		}
 		w = newFixture(30)

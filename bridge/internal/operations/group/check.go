@@ -231,6 +231,9 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.outcome.GetCauses()) > 0)
 	problem := healthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
+	if problem.Detail != "" {
+		problem.Detail = redact.Text(step.Op, problem.Detail)
+	}
 	switch status.State {
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&

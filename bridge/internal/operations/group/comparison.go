@@ -107,7 +107,7 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 }
 
 // recordFailure returns the unknown result for a failed operation. If no later operation can succeed either, it sets
-// c.problem. If secret is true, the result omits the cluster's message.
+// c.problem. If secret is true, the result has only the invalid fields from the cluster's message.
 func (c *memberComparison) recordFailure(a memberResult, secret bool) diff.Result {
 	r := diff.Result{Action: diff.Unknown, Note: a.errorMessage(nil)}
 	switch failures := a.outcome.GetFailures(); {
@@ -122,7 +122,7 @@ func (c *memberComparison) recordFailure(a memberResult, secret bool) diff.Resul
 	case failures[0].GetCause() == linkv1.Failure_CAUSE_UNREACHABLE:
 		c.problem = "the agent cannot reach the API server"
 	case secret:
-		r.Note = redact.FailureMessage(failures[0])
+		r.Note = redact.FailureWithFields(failures[0])
 	case failures[0].GetCause() == linkv1.Failure_CAUSE_SERVER:
 		r.Note = failures[0].GetMessage() // Omit kubectl's prefix, which quotes the whole patch.
 	}

@@ -51,6 +51,7 @@
 //     the rollout has succeeded. A new object is added as outdated, so a drift check reports it as not checked.
 //   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
+//   - The runner removes quoted objects and Secret values from the messages of a member (package redact).
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
 //   - With autoRollback, no member is changed before its previous state is stored. A resumed rollout keeps that state.
 //   - A rollback never stops a rollout, and never changes an object that another rollout is changing or has deployed

@@ -96,7 +96,11 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 		}
 	}
 	if !a.ok() && !a.isDryRunUnsupported() && !dependsOnEarlierStep(p, i, a, c.results) {
-		return c.recordFailure(a, step.MayTouchSecret), name
+		r := c.recordFailure(a, step.MayTouchSecret)
+		if a.failedWith("Invalid") || a.failedWith("BadRequest") || a.failedWith("Forbidden") {
+			r.Note = "the dry run was rejected: " + r.Note
+		}
+		return r, name
 	}
 	r := manifestResult(step, live, expected, diff.Privileged)
 	switch {

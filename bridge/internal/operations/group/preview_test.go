@@ -89,7 +89,7 @@ func TestDiffGroup_OmitsClusterMessagesForSecrets(t *testing.T) {
 			return nil, "", nil
 		}
 		expectSummary(t, w.preview(t, strings.Replace(configMap("a", "1"), "ConfigMap", "Secret", 1)),
-			"secret n/a: 3 clusters: unknown [Invalid (details omitted: may contain Secret data)]")
+			"secret n/a: 3 clusters: unknown [the dry run was rejected: Invalid (details omitted: may contain Secret data)]")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -119,6 +120,30 @@ func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
 				!strings.Contains(text, "Forbidden") {
 				t.Errorf("dry run %t: %s, %v", dryRun, text, err)
 			}
+		}
+	})
+}
+
+func TestRollout_FoldsEqualRejections(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if op.GetRehearsal() != nil {
+				return serverError("Invalid", "type: field is immutable"), "", nil
+			}
+			return nil, "", nil
+		}
+		_, problem := w.run(t, applySecret, true)
+		expectText(t, problem, "nothing was changed:\n  type: field is immutable in shop-00, shop-01 and shop-02")
+	})
+}
+
+func TestRollout_OmitsEmbeddedSecretFromStatusInError(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		manifest := strings.Replace(database(crashingImage), `"args"`,
+			`"kind":"Secret","stringData":{"password":"`+secretValue+`"},"args"`, 1)
+		problem := w.rollOut(t, deploy(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
+		if strings.Contains(problem, secretValue) || !strings.Contains(problem, "(omitted)") {
+			t.Errorf("got %q, want the status without the value", problem)
 		}
 	})
 }

@@ -124,6 +124,9 @@ func (s State) formatMembers(phase Phase, detailed bool) string {
 		if detailed && m.Detail != "" {
 			m.Reason, m.Summary = m.Detail, ""
 		}
+		if phase == Failed {
+			m.Summary = cmp.Or(m.Summary, m.Reason)
+		}
 		members = append(members, m)
 	}
 	return FormatList(summarizeWithSuffix(members, s.formatSameReason))

@@ -1,0 +1,207 @@
+package redact
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file finds the Secret values in a request.
+
+// maxFieldProblems limits the fields that one message names.
+const maxFieldProblems = 5
+
+var secretKeyPattern = regexp.MustCompile(`^[\w.-]{1,253}$`)
+
+// secretRequest describes the Secrets in the manifests or the patch of an operation.
+type secretRequest struct {
+	// values is the set of all Secret values, in each form in which a message is likely to quote them.
+	values map[string]bool
+	// phrases are the texts that must stay intact in a message, because callers classify errors by them.
+	phrases []string
+	// problems describes the malformed values, by path only.
+	problems []string
+}
+
+func inspectRequest(op *linkv1.Operation) *secretRequest {
+	if inner := op.GetRehearsal().GetOperation(); inner != nil {
+		op = inner
+	}
+	r := &secretRequest{values: map[string]bool{}, phrases: []string{
+		"does not support dry run", "this agent does not support the operation", "denied the request", `" not found`,
+	}}
+	r.addName(op.GetApply().GetNamespace() + op.GetCreate().GetNamespace() + op.GetReplace().GetNamespace() +
+		op.GetPatch().GetNamespace())
+	r.addName(op.GetPatch().GetName())
+	for _, patch := range decodeDocuments(op.GetPatch().GetPatch()) {
+		if mayNameSecret(op.GetPatch().GetKind()) {
+			r.addPatch(patch)
+		}
+		r.addEmbeddedSecrets(patch)
+	}
+	documents := decodeDocuments(slices.Concat(op.GetApply().GetManifests(), op.GetCreate().GetManifests(),
+		op.GetReplace().GetManifests()))
+	for _, document := range documents {
+		r.addManifest(document, len(documents) > 1)
+		r.addEmbeddedSecrets(document)
+	}
+	return r
+}
+
+// decodeDocuments returns the YAML or JSON documents that precede the first syntax error. Numbers keep their text.
+func decodeDocuments(text []byte) (documents []any) {
+	const sniffBytes = 4096
+	for stream := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), sniffBytes); ; {
+		var raw json.RawMessage
+		if stream.Decode(&raw) != nil {
+			return documents
+		}
+		decoder := json.NewDecoder(bytes.NewReader(raw))
+		decoder.UseNumber()
+		var document any
+		if decoder.Decode(&document) == nil && document != nil {
+			documents = append(documents, document)
+		}
+	}
+}
+
+func (r *secretRequest) addName(name any) {
+	if text, _ := name.(string); text != "" {
+		r.phrases = append(r.phrases, strconv.Quote(text))
+	}
+}
+
+// addManifest adds a manifest or the items of a list. If hasSiblings is true, problems also name their Secret.
+func (r *secretRequest) addManifest(manifest any, hasSiblings bool) {
+	fields, _ := manifest.(map[string]any)
+	metadata, _ := fields["metadata"].(map[string]any)
+	r.addName(metadata["name"])
+	r.addName(metadata["namespace"])
+	items, _ := fields["items"].([]any)
+	for _, item := range items {
+		r.addManifest(item, hasSiblings || len(items) > 1)
+	}
+	if kind, _ := fields["kind"].(string); mayNameSecret(kind) {
+		suffix := ""
+		if name, _ := metadata["name"].(string); hasSiblings {
+			suffix = fmt.Sprintf(" in Secret %.253q", name)
+		}
+		r.addSecret(fields, suffix)
+	}
+}
+
+// addPatch adds a merge patch or a JSON patch of a Secret.
+func (r *secretRequest) addPatch(patch any) {
+	fields, _ := patch.(map[string]any)
+	r.addSecret(fields, "")
+	steps, _ := patch.([]any)
+	for _, step := range steps {
+		fields, _ := step.(map[string]any)
+		path, _ := fields["path"].(string)
+		value := fields["value"]
+		field, key, hasKey := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+		if hasKey {
+			value = map[string]any{key: value}
+		}
+		r.addSecret(map[string]any{field: value}, "")
+	}
+}
+
+// addSecret adds the values of a Secret, and a problem that ends with suffix for each malformed value.
+func (r *secretRequest) addSecret(secret map[string]any, suffix string) {
+	addProblem := func(problem string) {
+		if len(r.problems) < maxFieldProblems {
+			r.problems = append(r.problems, problem+suffix)
+		}
+	}
+	for _, field := range []string{"data", "stringData"} {
+		r.addValues(secret[field])
+		values, isMap := secret[field].(map[string]any)
+		if !isMap && secret[field] != nil {
+			addProblem(field + " must be a map")
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			text, isString := values[key].(string)
+			switch _, err := base64.StdEncoding.DecodeString(text); {
+			case values[key] == nil || !secretKeyPattern.MatchString(key):
+			case !isString:
+				addProblem(field + "." + key + " must be a string")
+			case field == "data" && err != nil:
+				addProblem(field + "." + key + " must be base64")
+			}
+		}
+	}
+}
+
+// addEmbeddedSecrets adds the values of the Secrets at any depth, including those in strings. It reports no problems,
+// because an embedded Secret may be a template.
+func (r *secretRequest) addEmbeddedSecrets(value any) {
+	switch value := value.(type) {
+	case map[string]any:
+		if value["kind"] == "Secret" {
+			r.addValues([]any{value["data"], value["stringData"]})
+		}
+		for _, inner := range value {
+			r.addEmbeddedSecrets(inner)
+		}
+	case []any:
+		for _, inner := range value {
+			r.addEmbeddedSecrets(inner)
+		}
+	case string:
+		if !valueHoldsSecret(value) {
+			return
+		}
+		for _, document := range decodeDocuments([]byte(value)) {
+			if _, isString := document.(string); !isString { // Plain text decodes to itself.
+				r.addEmbeddedSecrets(document)
+			}
+		}
+	}
+}
+
+// addValues adds all strings and numbers in a value, each also encoded as and decoded from base64.
+func (r *secretRequest) addValues(value any) {
+	switch value := value.(type) {
+	case map[string]any:
+		for _, inner := range value {
+			r.addValues(inner)
+		}
+	case []any:
+		for _, inner := range value {
+			r.addValues(inner)
+		}
+	case json.Number:
+		r.addText(value.String())
+	case string:
+		r.addText(value)
+		r.addText(base64.StdEncoding.EncodeToString([]byte(value)))
+		if decoded, err := base64.StdEncoding.DecodeString(value); err == nil {
+			r.addText(string(decoded))
+		}
+	}
+}
+
+// addText adds each line of a text, both verbatim and with the escape sequences of Go and JSON.
+func (r *secretRequest) addText(text string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); len(line) < minValueBytes {
+			continue
+		}
+		asJSON, _ := json.Marshal(line) // A string can always be encoded.
+		r.values[line] = true
+		for _, quoted := range []string{strconv.Quote(line), string(asJSON)} {
+			r.values[quoted[1:len(quoted)-1]] = true
+		}
+	}
+}
