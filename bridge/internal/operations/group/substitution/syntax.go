@@ -24,13 +24,27 @@ const (
 
 var (
 	// markerPattern matches the start of a placeholder, of a misspelled placeholder, or of an escape sequence.
-	markerPattern = regexp.MustCompile(`\(\(!* *(?i:fairlead)`)
+	markerPattern = regexp.MustCompile(
+		`\(\(!* *(?i:fairlead|(?:` + misspellingsPattern("fairlead") + `)\.(?:account\b|labels\.|values\.))`)
 	// placeholderPattern matches a valid placeholder at the start of a string.
 	placeholderPattern = regexp.MustCompile(
 		`^\(\(fairlead\.(account|labels\.[\w./:-]{1,63}|values\.[A-Za-z][\w-]{0,62})(\|string)?\)\)`)
 	// attemptPattern matches the part of an invalid placeholder that an error can quote.
 	attemptPattern = regexp.MustCompile(`^\(\([\w ./:|-]{1,100}\){0,2}`)
 )
+
+// misspellingsPattern returns a regular expression that matches word with one letter omitted, replaced, added or
+// swapped with the next one.
+func misspellingsPattern(word string) string {
+	var patterns []string
+	for i := range len(word) {
+		patterns = append(patterns, word[:i]+`\w?`+word[i+1:], word[:i]+`[\w-]`+word[i:])
+		if i > 0 {
+			patterns = append(patterns, word[:i-1]+word[i:i+1]+word[i-1:i]+word[i+1:])
+		}
+	}
+	return strings.Join(patterns, "|")
+}
 
 // segment is a part of a string: plain text, an escape sequence or a placeholder.
 type segment struct {

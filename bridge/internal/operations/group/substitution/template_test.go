@@ -125,6 +125,9 @@ func TestTemplate_RejectsInvalidInput(t *testing.T) {
 		want string
 	}{
 		{widget("a: ((fairlead.value.x))"), `a: invalid placeholder "((fairlead.value.x))"; did you mean ((fairlead.values.x))?`},
+		{widget("a: ((farlead.values.x))"), "did you mean ((fairlead.values.x))?"},
+		{widget("a: ((fairlaed.account))"), "did you mean ((fairlead.account))?"},
+		{widget("a: ((fair-lead.labels.x))"), "did you mean ((fairlead.labels.x))?"},
 		{widget("a: (( fairlead.account ))"), "did you mean ((fairlead.account))?"},
 		{widget("a: ((Fairlead.account)"), "did you mean ((fairlead.account))?"},
 		{widget("a: ((fairlead.values.x | str))"), "did you mean ((fairlead.values.x|string))?"},
