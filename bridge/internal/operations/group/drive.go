@@ -208,6 +208,10 @@ func (d *actionDriver) reportProgress() {
 	if d.onProgress == nil {
 		return
 	}
+	if d.lastProgressLine == rollout.PausedReason && d.machine.Reason() == "" {
+		d.lastProgressLine = ""
+		d.onProgress("group " + d.spec.Name + ": resumed: Orca is polling the task again")
+	}
 	// Report the start of a wave and the start of its soak immediately.
 	wave, soaking := d.machine.CurrentWave()
 	since := time.Since(d.lastProgressAt)
@@ -220,6 +224,11 @@ func (d *actionDriver) reportProgress() {
 	state := d.machine.State()
 	if state.Outcome != rollout.Running {
 		return
+	}
+	if soaking && wave != d.lastSoakWave && state.Reason == rollout.PausedReason {
+		soak := state // A soak continues during a pause, and may end before the pause does.
+		soak.Reason = ""
+		d.onProgress("group " + d.spec.Name + ": " + soak.Progress())
 	}
 	if soaking {
 		d.lastSoakWave = wave

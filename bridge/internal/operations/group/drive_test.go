@@ -88,3 +88,21 @@ func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
 		}
 	})
 }
+
+func TestProgress_ReportsSoakAndResumptionWhenOrcaIsSlow(t *testing.T) {
+	runWithSoak(t, "the soak starts during the pause", func(t *testing.T, w *fixture) {
+		s := deploy(applyWeb("1"))
+		w.setBehavior("shop-00", crashingImage)
+		w.pollTask(t, s, 2*time.Second)
+		ended := w.start(t, s)
+		time.Sleep(15 * time.Second)
+		w.setBehavior("shop-00", "")
+		time.Sleep(time.Minute)
+		w.pollTask(t, s, time.Hour)
+		expectText(t, <-ended, "")
+		expectText(t, s.log(), "Orca is slow or restarting", "1 of 1 clusters soaking", "resumed: Orca is polling")
+		if n := strings.Count(s.log(), "resumed"); n != 1 {
+			t.Errorf("the log reports %d resumptions, want 1: %s", n, s.log())
+		}
+	})
+}

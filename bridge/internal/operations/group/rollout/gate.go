@@ -28,6 +28,10 @@ const (
 	planTTL = 10 * time.Second
 )
 
+// PausedReason is the State.Reason of a rollout that waits for Orca to poll its task.
+const PausedReason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
+	"or Orca is slow or restarting"
+
 // waveGate holds the state that determines when the next wave may start.
 type waveGate struct {
 	createdAt time.Time
@@ -60,6 +64,9 @@ func (m *Machine) signalsAllowChange(now time.Time) bool {
 	return m.journal.hasLease(now) && m.journal.signals.BlockingRolloutID == "" && !m.isPaused(now)
 }
 
+// Reason returns State.Reason without copying the state.
+func (m *Machine) Reason() string { return m.state.Reason }
+
 // isPaused reports whether the rollout is paused because Orca has stopped polling its task.
 func (m *Machine) isPaused(now time.Time) bool {
 	return m.journal.signals.OrcaHasPolled && now.Sub(m.journal.orcaPolledAt) > OrcaPollTTL
@@ -89,8 +96,7 @@ func (m *Machine) updateWaitReason(now time.Time) {
 	case m.isPaused(now) && m.journal.signals.SinceLastOrcaPoll > OrcaPollTTL:
 		// Also check SinceLastOrcaPoll, which the journal reported. isPaused alone can be true just because the journal
 		// has not been read recently.
-		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
-			"or Orca is restarting"
+		reason = PausedReason
 	}
 	waiting := reason != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking) > 0
 	if waiting && now.Sub(m.gate.createdAt) > planTTL {
