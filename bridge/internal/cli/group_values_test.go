@@ -33,3 +33,24 @@ overrides:
 	expectOutput(t, "group show unknown --values", cmdutil.ExitNotFound, `"unknown"`)
 	expectOutput(t, "group show sized --values --rollout a", cmdutil.ExitUsage, "--rollout", "--values")
 }
+
+func TestGroupSet_WarnsAboutValuesThatHaveNoEffect(t *testing.T) {
+	f := newGroupFixture(t)
+	f.connect("shop-1", "shop-2")
+	file := filepath.Join(t.TempDir(), "group.yaml")
+	const on = "substitute: true\nvalues: {host: a}\n"
+	for _, c := range []struct{ settings, want string }{
+		{"values: {host: a}", `the group does not set "substitute: true"`},
+		{on + "overrides: [{accounts: [shop-*], values: {hots: b}}]", `"hots" has no default; did you mean "host"?`},
+		{on + "overrides: [{accounts: [shop-1], values: {domain: b}}]", `"domain" has no default, so 1 of 2 members`},
+		{on + "overrides: [{accounts: [shop-9], values: {host: b}}]", "matches no member"},
+		{on + "overrides: [{accounts: [shop-*], values: {host: b, domain: b}}]", ""},
+	} {
+		must.NoError(t, os.WriteFile(file, []byte("accounts: [shop-*]\n"+c.settings), 0o600))
+		if out := expectOutput(t, "group set sized -f "+file, 0, c.want); c.want == "" &&
+			out != "Saved group sized.\n" {
+			t.Errorf("%s: got %q, want no warning", c.settings, out)
+		}
+		expectOutput(t, "group show sized --values", 0, c.want)
+	}
+}

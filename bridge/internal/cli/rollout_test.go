@@ -91,7 +91,9 @@ func (f *groupFixture) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 }
 
 // deploy starts a rollout as "fairlead kubectl" does. The channel gets the command's error.
-func (f *groupFixture) deploy() <-chan error {
+func (f *groupFixture) deploy() <-chan error { return f.deployTo("shops") }
+
+func (f *groupFixture) deployTo(group string) <-chan error {
 	const manifest = `{"apiVersion":"apps/v1","kind":"Deployment",` +
 		`"metadata":{"name":"web","namespace":"shop","generation":1},"spec":{"replicas":1,"template":{}}}`
 	o := &cmdutil.Options{BridgeURL: f.bridge.URL, TokenFile: f.bridge.Config.Admin.TokenFile,
@@ -102,7 +104,7 @@ func (f *groupFixture) deploy() <-chan error {
 	go func() {
 		var out strings.Builder
 		err := kubectlcmd.Execute(f.t.Context(), o, client, &adminv1.ExecuteRequest{
-			Account: "shops", Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest),
+			Account: group, Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest),
 		}, &out, &out)
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, &out)

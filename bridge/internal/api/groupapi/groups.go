@@ -99,7 +99,7 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	response := &adminv1.SetGroupResponse{}
+	response := &adminv1.SetGroupResponse{Warnings: g.Groups.ValueWarnings(name)}
 	for _, s := range g.Groups.States() {
 		if s.Name == name {
 			response.WaveProblem = s.WaveProblem

@@ -73,11 +73,15 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
 		return nil, err
 	}
-	ids, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
+	result, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
 	if err != nil {
 		return nil, rolloutError(err)
 	}
-	return connect.NewResponse(&adminv1.AbortRolloutsResponse{Ids: ids}), nil
+	response := &adminv1.AbortRolloutsResponse{Ids: result.IDs, Effects: map[string]string{}}
+	for id, effect := range result.Effects {
+		response.Effects[id] = string(effect)
+	}
+	return connect.NewResponse(response), nil
 }
 
 func rolloutError(err error) error {

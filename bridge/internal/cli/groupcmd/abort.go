@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -49,7 +50,7 @@ func abortRollouts(o *cmdutil.Options, c *cobra.Command, group, id string) error
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 		switch {
 		case len(response.GetIds()) > 0:
-			printAbortedRollouts(w, group, response.GetIds(), rollouts)
+			printAbortedRollouts(w, group, response, rollouts)
 		case id != "" && len(rollouts) > 0:
 			fmt.Fprintf(w, "Rollout %s is not running (state: %s); nothing was stopped.\n", id, rollouts[0].GetState())
 		default:
@@ -58,15 +59,33 @@ func abortRollouts(o *cmdutil.Options, c *cobra.Command, group, id string) error
 	})
 }
 
-func printAbortedRollouts(w io.Writer, group string, ids []string, rollouts []*adminv1.Rollout) {
-	for _, id := range ids {
-		line := "Stopping rollout " + id
-		if i := slices.IndexFunc(rollouts, func(r *adminv1.Rollout) bool { return r.GetId() == id }); i >= 0 {
+func printAbortedRollouts(w io.Writer, group string, response *adminv1.AbortRolloutsResponse,
+	rollouts []*adminv1.Rollout) {
+	for _, id := range response.GetIds() {
+		effect, line := rollout.AbortEffect(response.GetEffects()[id]), "Stopping rollout "+id
+		i := slices.IndexFunc(rollouts, func(r *adminv1.Rollout) bool { return r.GetId() == id })
+		if effect == rollout.RollbackStopped {
+			line = "Stopping the rollback of rollout " + id
+		} else if i >= 0 {
 			changed, total := countChangedMembers(rollouts[i])
 			line += fmt.Sprintf(" (%s): %d of %s changed", DescribeChange(rollouts[i]), changed, output.Pluralize(total, "cluster"))
 		}
-		fmt.Fprintln(w, output.OneLine(line)+".")
+		fmt.Fprintf(w, "%s.\n%s\n\n", output.OneLine(line), describeAbortEffect(effect, group, id))
 	}
-	fmt.Fprintf(w, "\n%s\nRun \"fairlead group status %s --watch\" to wait for changes in flight.\n", rollbackHelp,
-		shell.Quote(group))
+	fmt.Fprintf(w, "Run \"fairlead group status %s --watch\" to wait for changes in flight.\n", shell.Quote(group))
+}
+
+// describeAbortEffect returns what happens to the changes of an aborted rollout, and what the user can do next.
+func describeAbortEffect(effect rollout.AbortEffect, group, id string) string {
+	command := `"fairlead group rollback ` + shell.Quote(group) + " " + output.OneLine(shell.Quote(id)) + `"`
+	switch effect {
+	case rollout.RollbackFollows:
+		return "The changed clusters will be rolled back automatically. A second abort would stop that rollback."
+	case rollout.RollbackStopped:
+		return "Clusters that are not restored yet keep the change. To finish the rollback, run " + command + "."
+	case rollout.ChangesKept:
+		return "The changed clusters keep the change. To restore them, run " + command +
+			" or an Undo Rollout stage on the group."
+	}
+	return rollbackHelp
 }

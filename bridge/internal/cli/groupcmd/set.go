@@ -74,6 +74,9 @@ To change a group that is defined in the bridge configuration, edit that configu
 			if problem := response.GetWaveProblem(); problem != "" {
 				cmdutil.Warnf(c, "every rollout of this group will fail: %s", output.OneLine(problem))
 			}
+			for _, warning := range response.GetWarnings() {
+				cmdutil.Warnf(c, "%s", output.OneLine(warning))
+			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { fmt.Fprintf(w, "Saved group %s.\n", d.Name) })
 		},
 	}

@@ -51,6 +51,9 @@ func printValues(w io.Writer, response *adminv1.ListGroupValuesResponse, wide bo
 		fmt.Fprintln(w, `Warning: the values are not used, because the group does not set "substitute: true".`)
 	}
 	for _, warning := range response.GetWarnings() {
-		fmt.Fprintln(w, "Warning: "+output.OneLine(warning)+".")
+		if !strings.HasSuffix(warning, "?") {
+			warning += "."
+		}
+		fmt.Fprintln(w, "Warning: "+output.OneLine(warning))
 	}
 }

@@ -113,9 +113,9 @@ func TestRollout_StopsOnRequest(t *testing.T) {
 		"account shop-02 is frozen": func(_ *testing.T, w *fixture) { w.freeze("shop-02") },
 		"aborted by grace": func(t *testing.T, w *fixture) {
 			for _, id := range []string{"unknown", ""} {
-				ids, err := w.groups().Abort(t.Context(), "shops", id, "grace")
-				if err != nil || (len(ids) == 1) != (id == "") {
-					t.Errorf("abort %q: got %v, %v", id, ids, err)
+				result, err := w.groups().Abort(t.Context(), "shops", id, "grace")
+				if err != nil || (len(result.IDs) == 1) != (id == "") {
+					t.Errorf("abort %q: got %v, %v", id, result.IDs, err)
 				}
 			}
 		},

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -122,34 +121,6 @@ func (r *journalRecord) statusReason() string {
 	}
 	summary, _, _ := strings.Cut(strings.TrimPrefix(r.summary.Error, "group "+r.row.Group+": "), ":\n")
 	return summary
-}
-
-// Abort requests a stop of a group's running rollouts and rollbacks, or only of those of the rollout with the given ID.
-// It returns the IDs of the rollouts.
-func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []string, err error) {
-	if g.findSpec(group) == nil {
-		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
-	}
-	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-	defer cancel()
-	rows, err := g.Journal.RunningRollouts(ctx, group)
-	if err != nil {
-		return nil, err
-	}
-	for _, row := range rows {
-		rolloutID := row.ID
-		if report := decodeRollback(row); report != nil {
-			rolloutID = report.RolloutID
-		}
-		if id != "" && rolloutID != id {
-			continue
-		}
-		if err := g.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
-			return ids, err
-		}
-		ids = append(ids, rolloutID)
-	}
-	return ids, nil
 }
 
 // MarkTasksPolled implements plugin.GroupRunner. It records in the journal that Orca has polled the tasks.

@@ -15,7 +15,7 @@ type ValueList struct {
 	Substitute bool
 	// Assignments is sorted by name, and then by first member.
 	Assignments []ValueAssignment
-	// Warnings describes the overrides that match no member.
+	// Warnings describes the overrides that match no member, and the names that may be misspelled.
 	Warnings []string
 }
 
@@ -38,7 +38,8 @@ func (g *Groups) ListValues(name string) (ValueList, error) {
 		return ValueList{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
 	}
 	labels, names := g.memberLabels(spec), spec.ValueNames()
-	list := ValueList{Substitute: spec.Substitute, Warnings: spec.UnmatchedOverrides(labels)}
+	list := ValueList{Substitute: spec.Substitute,
+		Warnings: append(spec.UnmatchedOverrides(labels), spec.ValuesWithoutDefault(labels)...)}
 	type origin struct{ name, source string }
 	indexes := map[origin]int{}
 	for _, member := range slices.Sorted(maps.Keys(labels)) {
@@ -56,4 +57,19 @@ func (g *Groups) ListValues(name string) (ValueList, error) {
 	}
 	slices.SortStableFunc(list.Assignments, func(a, b ValueAssignment) int { return cmp.Compare(a.Name, b.Name) })
 	return list, nil
+}
+
+// ValueWarnings returns the likely mistakes in the values of a group that do not fail every rollout.
+func (g *Groups) ValueWarnings(name string) (warnings []string) {
+	spec := g.findSpec(name)
+	if spec == nil || len(spec.ValueNames()) == 0 {
+		return nil
+	}
+	if !spec.Substitute {
+		warnings = append(warnings, `the values are not used, because the group does not set "substitute: true"`)
+	}
+	if g.Accounts.IsComplete() {
+		warnings = append(warnings, spec.ValuesWithoutDefault(g.memberLabels(spec))...)
+	}
+	return warnings
 }
