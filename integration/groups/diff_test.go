@@ -89,7 +89,7 @@ func (x terminal) deploy(t *testing.T, name, manifests string) {
 
 func testPreview(t *testing.T, x terminal, name string) {
 	diff, last := "diff "+name+" -n "+name+" -f -", x.env.Clusters[2].Account
-	x.expect(t, shopManifests, diff, 1, "deployment preview/web\n  3 clusters: created\n", "!hunter2")
+	x.expect(t, shopManifests, diff, 1, "deployment/preview/web\n  3 clusters: created\n", "!hunter2")
 	if output := x.kubectl(t, 0, "", "-n "+name+" get deployments,services,secrets -o name"); output != "" {
 		t.Errorf("the diff created %s", output)
 	}
@@ -111,13 +111,13 @@ func testPreview(t *testing.T, x terminal, name string) {
 
 	x.deploy(t, name, changed)
 	x.expect(t, "", "group show "+name, 0,
-		"deployment preview/web: 2 clusters: image 2.4.0 → 2.4.1; 1 cluster: also replicas 6 → 2 ("+last+")",
-		"configMap preview/settings: 3 clusters: data.level changed", "unchanged: service preview/web", "!debug")
+		"deployment/preview/web: 2 clusters: image 2.4.0 → 2.4.1; 1 cluster: also replicas 6 → 2 ("+last+")",
+		"configmap/preview/settings: 3 clusters: data.level changed", "unchanged: service/preview/web", "!debug")
 	for command, want := range map[string]string{
 		`patch deployment web -p {"spec":{"template":{"spec":{"containers":[{"name":"web","image":"example.com/web:3"}]}}}}`: "3 clusters: image 2.4.1 → 3 [derived from the patch]",
-		`patch service web -p {"spec":{"selector":{"app":"web"}}}`:                                                           "unchanged: service preview/web",
-		"scale deployment/web --replicas=2":                                                                                  "unchanged: deployment preview/web",
-		"delete secret login":                                                                                                "secret preview/login: 3 clusters: deleted",
+		`patch service web -p {"spec":{"selector":{"app":"web"}}}`:                                                           "unchanged: service/preview/web",
+		"scale deployment/web --replicas=2":                                                                                  "unchanged: deployment/preview/web",
+		"delete secret login":                                                                                                "secret/preview/login: 3 clusters: deleted",
 	} {
 		x.expect(t, "", "kubectl "+name+" -- -n "+name+" "+command, 0)
 		x.expect(t, "", "group show "+name, 0, want)
@@ -148,9 +148,9 @@ spec:
   scope: Namespaced
   names: {kind: Widget, plural: widgets}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
-`, "diff "+name+" -f -", 1, "namespace absent\n  3 clusters: created\n",
-		"configMap absent/a\n  3 clusters: created [derived from the manifest",
-		"Widget.example.com absent/a\n  3 clusters: created [derived from the manifest")
+`, "diff "+name+" -f -", 1, "namespace/absent\n  3 clusters: created\n",
+		"configmap/absent/a\n  3 clusters: created [derived from the manifest",
+		"widget.example.com/absent/a\n  3 clusters: created [derived from the manifest")
 }
 
 func testDriftFindsEdits(t *testing.T, x terminal, name string) {
@@ -207,7 +207,8 @@ func testDriftReportsOutdatedState(t *testing.T, x terminal, name string) {
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+" scale deployment/web --replicas=1", 0)
 	x.expect(t, "", "group drift "+name, 0, "No drift")
 	x.expect(t, "", "kubectl "+name+" -- -n "+name+` patch configmap settings -p {"data":{"level":"warn"}}`, 0)
-	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: the stored state is outdated", "!No drift")
+	x.expect(t, "", "group drift "+name, 6, "3 clusters: not checked: rollout", "(patch) changed it without a manifest",
+		"!No drift")
 }
 
 // The agent's server-side apply, "kubectl scale" and "kubectl rollout undo" all use the field manager "kubectl".

@@ -174,7 +174,7 @@ func testStatefulSetRollback(f rollbackFixture) {
 		return nil
 	}))
 	f.expect(f.t, `{"accounts":["demo*"],"settle":"2m"}`, "group set "+f.name+" -f -", 0)
-	f.rollBack(0, "pod web-1", "blocked its StatefulSet", "!web-0")
+	f.rollBack(0, "pod/stateful/web-1", "blocked its StatefulSet", "!web-0")
 	f.expectState("statefulset", before)
 }
 

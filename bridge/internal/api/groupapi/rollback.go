@@ -30,17 +30,22 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: rolloutToProto(status)}), nil
 }
 
-func rollbackToProto(report *rollback.Report) *adminv1.Rollback {
+func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollback {
 	if report == nil {
 		return nil
 	}
 	message := &adminv1.Rollback{State: string(report.State), Summary: report.Summary(), Automatic: report.IsAutomatic,
 		User: report.User}
+	if report.State == rollback.Incomplete && !report.IsDryRun && !report.HasUndoneRollout() {
+		message.NextStep = report.NextStep(group.RollbackCommand(groupName, report.RolloutID))
+	}
 	for _, m := range report.Members {
-		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason}
+		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason,
+			FromEarlierRun: m.IsFromEarlierRun}
 		for _, o := range m.Objects {
 			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: plan.NormalizeKind(o.Ref.Kind),
-				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason})
+				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason,
+				FromEarlierRun: o.IsFromEarlierRun})
 		}
 		message.Members = append(message.Members, member)
 	}

@@ -45,7 +45,7 @@ func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
-		Diff: s.Diff.ToProto(), Rollback: rollbackToProto(s.Rollback),
+		Diff: s.Diff.ToProto(), Rollback: rollbackToProto(s.Group, s.Rollback),
 	}
 	for _, m := range s.Members {
 		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed}
@@ -100,7 +100,7 @@ func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adm
 	for _, s := range list {
 		last = &adminv1.Group_Last{
 			Verb: s.Verb, Target: s.Target, User: s.User, State: s.State, Began: timestamppb.New(s.StartedAt),
-			Accounts: map[string]string{}, Rollback: rollbackToProto(s.Rollback).GetSummary(),
+			Accounts: map[string]string{}, Rollback: rollbackToProto(s.Group, s.Rollback).GetSummary(),
 		}
 		for _, m := range s.Members {
 			switch m.Phase {

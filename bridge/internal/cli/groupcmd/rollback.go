@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -64,20 +67,58 @@ func rollBack(o *cmdutil.Options, c *cobra.Command, request *adminv1.RollBackRol
 		return err
 	}
 	r := response.GetRollout()
+	// The dry run of a running rollback returns its progress instead of a prediction.
+	isPrediction := request.GetDryRun() && !isRollingBack(r)
 	err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		if request.GetDryRun() {
-			fmt.Fprint(w, "Dry run: nothing was changed. A rollback would have this result:\n\n")
+		switch members := r.GetRollback().GetMembers(); {
+		case !slices.ContainsFunc(members, func(m *adminv1.Rollback_Member) bool { return !m.GetFromEarlierRun() }):
+			fmt.Fprint(w, "This rollout was already rolled back; nothing was changed.\n\n")
+			isPrediction = false
+		case request.GetDryRun():
+			fmt.Fprint(w, "Dry run: nothing was changed.\n\n")
 		}
 		output.PrintRow(w, "ROLLOUT", r.GetId())
 		output.PrintRow(w, "CHANGE", DescribeChange(r))
-		printRollback(o, w, r.GetRollback())
+		printRollback(o, w, r.GetRollback(), isPrediction)
 	})
-	for _, m := range r.GetRollback().GetMembers() {
-		if m.GetState() != string(rollback.MemberRestored) {
-			return errors.Join(err, fmt.Errorf("rollout %s: %s", r.GetId(), r.GetRollback().GetSummary()))
+	return errors.Join(err, rollbackError(r, isPrediction))
+}
+
+// rollbackError returns an error that names the members that are not restored or not healthy, or nil if there are none.
+func rollbackError(r *adminv1.Rollout, isPrediction bool) error {
+	problems := ""
+	for _, state := range []rollback.MemberState{
+		rollback.MemberNotRestored, rollback.MemberUnhealthy, rollback.MemberPending,
+	} {
+		var accounts []string
+		for _, m := range r.GetRollback().GetMembers() {
+			if m.GetState() == string(state) {
+				accounts = append(accounts, m.GetAccount())
+			}
+		}
+		if len(accounts) > 0 {
+			problems += "; " + describeResult(string(state), false, isPrediction) + ": " + output.TruncateList(accounts)
 		}
 	}
-	return err
+	if problems == "" && r.GetRollback().GetState() != string(rollback.Incomplete) {
+		return nil
+	}
+	return fmt.Errorf("rollout %s: %s%s", r.GetId(), r.GetRollback().GetSummary(), problems)
+}
+
+// describeResult returns the state of a member or a resource in the tense that applies.
+func describeResult(state string, isFromEarlierRun, isPrediction bool) string {
+	switch {
+	case isFromEarlierRun && (state == string(rollback.Restored) || state == string(rollback.Removed)):
+		return "already " + state
+	case isFromEarlierRun || !isPrediction:
+		return state
+	case state == string(rollback.Failed):
+		return "would fail"
+	case state == string(rollback.MemberNotRestored):
+		return "would not be restored"
+	}
+	return "would be " + state
 }
 
 func isRollingBack(r *adminv1.Rollout) bool {
@@ -107,10 +148,11 @@ func describeLastRollback(g *adminv1.Group) string {
 }
 
 // printRollback prints the result for each resource. Members with the same result share a row, unless the output is
-// wide.
-func printRollback(o *cmdutil.Options, w io.Writer, r *adminv1.Rollback) {
+// wide. isPrediction is true for the result of a dry run.
+func printRollback(o *cmdutil.Options, w io.Writer, r *adminv1.Rollback, isPrediction bool) {
 	summary := r.GetSummary()
 	switch {
+	case isPrediction:
 	case r.GetAutomatic():
 		summary += " (automatic)"
 	case r.GetUser() != "":
@@ -131,11 +173,14 @@ func printRollback(o *cmdutil.Options, w io.Writer, r *adminv1.Rollback) {
 	}
 	for _, m := range r.GetMembers() {
 		if m.GetReason() != "" || len(m.GetResources()) == 0 {
-			add(m.GetAccount(), result{state: m.GetState(), reason: m.GetReason()})
+			add(m.GetAccount(), result{state: describeResult(m.GetState(), m.GetFromEarlierRun(), isPrediction),
+				reason: m.GetReason()})
 		}
 		for _, resource := range m.GetResources() {
-			name := strings.TrimPrefix(resource.GetNamespace()+"/"+resource.GetKind()+" "+resource.GetName(), "/")
-			add(m.GetAccount(), result{resource: name, state: resource.GetState(), reason: resource.GetReason()})
+			name := diff.FormatRef(plan.Ref{Kind: resource.GetKind(), Namespace: resource.GetNamespace(),
+				Name: resource.GetName()})
+			state := describeResult(resource.GetState(), resource.GetFromEarlierRun(), isPrediction)
+			add(m.GetAccount(), result{resource: name, state: state, reason: resource.GetReason()})
 		}
 	}
 	if len(results) == 0 {
@@ -145,5 +190,8 @@ func printRollback(o *cmdutil.Options, w io.Writer, r *adminv1.Rollback) {
 	output.PrintRow(w, "MEMBERS", "RESOURCE", "RESULT", "REASON")
 	for _, key := range results {
 		output.PrintRow(w, output.TruncateList(accounts[key]), key.resource, key.state, key.reason)
+	}
+	if r.GetNextStep() != "" {
+		fmt.Fprintln(w, "\nNote: "+output.OneLine(r.GetNextStep()))
 	}
 }

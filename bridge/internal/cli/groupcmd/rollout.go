@@ -161,7 +161,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 	}
 	if r.GetRollback() != nil {
 		fmt.Fprintln(w)
-		printRollback(o, w, r.GetRollback())
+		printRollback(o, w, r.GetRollback(), false)
 	}
 }
 

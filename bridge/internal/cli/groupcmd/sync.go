@@ -99,7 +99,7 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 			case request.GetDryRun():
 				result = "would be " + result
 			}
-			output.PrintRow(w, a.GetName(), l.GetObject(), status, result)
+			output.PrintRow(w, a.GetName(), formatKeys(l.GetObject()), status, result)
 		}
 	}
 	if hasRows {
@@ -109,6 +109,11 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 		output.Pluralize(int(r.GetObjects())-len(r.GetOutdated()), "resource"))
 	if outdated := r.GetOutdated(); len(outdated) > 0 {
 		fmt.Fprintln(w, "Skipped outdated resources: they changed after their last deploy, or no member runs them.")
-		fmt.Fprintln(w, "To sync them, deploy them again: "+output.OneLine(strings.Join(outdated, ", ")))
+		fmt.Fprintln(w, "To sync them, deploy them again: "+output.OneLine(formatKeys(outdated...)))
 	}
+}
+
+// formatKeys names resources as diff.FormatRef does. A key differs from that form only by its empty namespace.
+func formatKeys(keys ...string) string {
+	return strings.ReplaceAll(strings.Join(keys, ", "), "//", "/")
 }

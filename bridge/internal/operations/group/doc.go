@@ -34,7 +34,7 @@
 // capacity.go makes the operations of all groups wait for their turn. read_verified.go finds the members that a status
 // read can skip. Reads start in read.go, read_health.go and planning.go. preview.go ("fairlead diff") and
 // drift_check.go compare manifests with live objects without starting a rollout. They share comparison.go and
-// comparison_list.go.
+// comparison_list.go. drift_outdated.go explains why an object cannot be checked.
 //
 // In addition to the invariants of package rollout, these hold:
 //   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
@@ -52,6 +52,7 @@
 //   - A member never gets another member's values. A rollout keeps the values that it started with, and the desired
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
 //   - The runner removes quoted objects and Secret values from the messages of a member (package redact).
+//   - A field's manager alone never excuses drift, because a rollback and other clients use the manager of a deploy.
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
 //   - With autoRollback, no member is changed before its previous state is stored. A resumed rollout keeps that state.
 //   - A rollback never stops a rollout, and never changes an object that another rollout is changing or has deployed

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		return nil, err
 	}
 	var objects []deployedObject
-	seenVersions := map[string]bool{}
+	seenVersions, outdated := map[string]bool{}, map[string]string{}
 	for _, row := range slices.Backward(rows) {
 		desired, err := (&syncPlanner{groups: g, spec: spec}).decodeObject(ctx, row)
 		if desired == nil {
@@ -106,10 +107,17 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		case err != nil:
 			o.problem = err.Error()
 		case row.UntrackedChangeCount > 0:
-			o.problem = "the stored state is outdated because of a patch, an undo or an incomplete rollout, " +
-				"or no manifest could be stored for all members; deploy again"
+			outdated[row.Object] = ""
 		}
 		objects = append(objects, o)
+	}
+	if err := g.explainOutdated(ctx, spec.Name, outdated); err != nil { // The other objects can still be checked.
+		g.Log.Warn("cannot find out why resources are outdated", "group", spec.Name, "error", err)
+	}
+	for i, o := range objects {
+		if cause, isOutdated := outdated[o.key]; isOutdated {
+			objects[i].problem = cmp.Or(cause, unknownOutdatedCause)
+		}
 	}
 	if len(rows) >= store.MaxGroupObjects {
 		objects = append(objects, deployedObject{
@@ -158,31 +166,57 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 	if !diff.MayHaveDrifted(manifest, live) {
 		return diff.Result{Action: diff.Unchanged}
 	}
-	op := proto.CloneOf(step.Op)
-	if apply := op.GetApply(); apply.GetServerSide() {
-		apply.ForceConflicts = true // A field that has drifted belongs to another manager.
-	}
-	if op, err = plan.WithManifest(op, manifest); err != nil {
-		return c.recordFailure(memberResult{err: err}, step.MayTouchSecret)
-	}
-	expected, a := c.dryRun(op)
+	expected, a := c.dryRunManifest(step, manifest)
 	if a.isDisconnected() || c.ctx.Err() != nil {
 		return c.recordFailure(a, step.MayTouchSecret)
 	}
 	drift, wasApplied := diff.Drift(manifest, expected, live), o.wasAppliedTo(live, step.Manifest)
-	if wasApplied && live.LastApplied() != nil {
-		drift = drift.WithoutAdmissionChanges()
-	}
-	r := diff.Result{Action: diff.Updated, Changes: drift.Changes(diff.Privileged)}
+	r := diff.Result{Action: diff.Updated}
 	switch {
-	case drift.IsEmpty():
-		r.Action = diff.Unchanged
+	case drift.IsEmpty() && expected == nil:
+		// Only a dry run shows whether the API server omits a zero value, or someone has removed the value.
+		r = c.recordFailure(a, step.MayTouchSecret)
+		r.Note = "the dry run failed: " + r.Note
+		return r
 	case !wasApplied && live.LastApplied() != nil && o.withEarlierValues(live) != nil:
 		r.Note = "deployed with other values than the group has now"
 	case expected == nil:
 		r.Note = noteFromManifest
+	case wasApplied && drift.MayHaveCreationChanges():
+		if created, a := c.dryRunManifest(step, withUnusedName(manifest)); a.ok() {
+			drift = drift.WithoutCreationChanges(created)
+		} else {
+			r.Note = "may include changes by a webhook that runs only on creation"
+		}
 	}
+	if drift.IsEmpty() {
+		return diff.Result{Action: diff.Unchanged}
+	}
+	r.Changes = drift.Changes(diff.Privileged)
 	return r
+}
+
+// dryRunManifest returns the object that a step would leave if it had another manifest.
+func (c *memberComparison) dryRunManifest(step plan.Step, manifest plan.Object) (plan.Object, memberResult) {
+	op := proto.CloneOf(step.Op)
+	if apply := op.GetApply(); apply.GetServerSide() {
+		apply.ForceConflicts = true // A field that has drifted belongs to another manager.
+	}
+	op, err := plan.WithManifest(op, manifest)
+	if err != nil {
+		return nil, memberResult{member: c.member, err: err}
+	}
+	return c.dryRun(op)
+}
+
+// withUnusedName returns a copy of a manifest with another name, so that its dry run creates an object.
+func withUnusedName(manifest plan.Object) plan.Object {
+	const suffix, maxLength = "-drift-check", 52 // A CronJob has the lowest limit of the built-in kinds.
+	renamed, name := diff.Clone(manifest), manifest.Ref().Name
+	if metadata := renamed.NestedObject("metadata"); metadata != nil {
+		metadata["name"] = strings.TrimRight(name[:min(len(name), maxLength-len(suffix))], ".") + suffix
+	}
+	return renamed
 }
 
 // withoutControlledFields returns a step's manifest without the fields that a controller is meant to change. If the

@@ -45,9 +45,9 @@ func TestPreflightDiff_IsLoggedBeforeFirstWaveAndStored(t *testing.T) {
 		}
 		w.mustRollOut(t, s)
 		want := []string{
-			"deployment n/web: 18 clusters: template.image 2.4.0 → 2.4.1; 2 clusters: also replicas 6 → 2 (shop-07, shop-09)",
-			"configMap n/new: 20 clusters: created",
-			"unchanged: configMap n/same",
+			"deployment/n/web: 18 clusters: template.image 2.4.0 → 2.4.1; 2 clusters: also replicas 6 → 2 (shop-07, shop-09)",
+			"configmap/n/new: 20 clusters: created",
+			"unchanged: configmap/n/same",
 		}
 		expectSummary(t, w.storedDiff(t, s), want...)
 		before, _, _ := strings.Cut(s.log(), "wave 1")
@@ -61,12 +61,12 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 		want     string
 	}{
 		"scale":          {[]command{inNamespace("scale deployment/web --replicas=5")}, "3 clusters: replicas 2 → 5"},
-		"scale to same":  {[]command{inNamespace("scale deployment/web --replicas=2")}, "unchanged: deployment n/web"},
+		"scale to same":  {[]command{inNamespace("scale deployment/web --replicas=2")}, "unchanged: deployment/n/web"},
 		"restart":        {[]command{inNamespace("rollout restart deployment/web")}, "3 clusters: restarted"},
 		"pause":          {[]command{inNamespace("rollout pause deployment/web")}, "paused (none) → true"},
 		"undo":           {[]command{undoWeb()}, "updated [pod template of an earlier revision; fields unknown]"},
-		"delete":         {[]command{inNamespace("delete deployment/web")}, "deployment n/web: 3 clusters: deleted"},
-		"delete nothing": {[]command{inNamespace("delete deployment/x --ignore-not-found=true")}, "unchanged: deployment n/x"},
+		"delete":         {[]command{inNamespace("delete deployment/web")}, "deployment/n/web: 3 clusters: deleted"},
+		"delete nothing": {[]command{inNamespace("delete deployment/x --ignore-not-found=true")}, "unchanged: deployment/n/x"},
 		"recreate":       {recreate("Deployment", "web", "web:3"), "3 clusters: recreated with template.image 2 → 3"},
 		"recreate an immutable object": {recreate("Job", "migrate", "job:2"),
 			"recreated with template.image 1 → 2 [derived from the manifest; no dry run result]"},
@@ -76,7 +76,7 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 		"new namespace": {[]command{
 			applyCommand(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"new"}}`),
 			applyCommand(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a","namespace":"new"}}`),
-		}, "configMap new/a: 3 clusters: created [derived from the manifest; no dry run result]"},
+		}, "configmap/new/a: 3 clusters: created [derived from the manifest; no dry run result]"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.kubectl("*", applyWeb("web:1"), applyWeb("web:2"), applyCommand(workload("Job", "migrate", "job:1")))
@@ -104,7 +104,7 @@ func TestPreflightDiff_ReportsUnknownResultsWithoutFailing(t *testing.T) {
 		}
 		s := deploy(applyCommand(configMap("a", "1")))
 		w.mustRollOut(t, s)
-		expectSummary(t, w.storedDiff(t, s), "configMap n/a: "+
+		expectSummary(t, w.storedDiff(t, s), "configmap/n/a: "+
 			"1 cluster: unknown [no dry run result; the live resource has every field of the manifest] (shop-00); "+
 			"1 cluster: unknown [no permission to read the live resource] (shop-01); 1 cluster: unchanged (shop-02)",
 			"not compared: 1 cluster: the agent is not connected (shop-03)")
@@ -119,8 +119,8 @@ func TestPreflightDiff_StoresAndLogsNoConfidentialValues(t *testing.T) {
 		w.kubectl("*", secret("old-"+secretValue), applyCommand(configMap("a", "old-"+secretValue)))
 		s := deploy(secret(secretValue), applyCommand(configMap("a", secretValue)))
 		w.mustRollOut(t, s)
-		expectSummary(t, w.storedDiff(t, s), "configMap n/a: 3 clusters: data.a changed",
-			"secret n/a: 3 clusters: data.a changed")
+		expectSummary(t, w.storedDiff(t, s), "configmap/n/a: 3 clusters: data.a changed",
+			"secret/n/a: 3 clusters: data.a changed")
 		if text := fmt.Sprint(s.log(), w.journal[s.id].Plan); strings.Contains(text, secretValue) {
 			t.Errorf("the log or the journal has the value: %s", text)
 		}
@@ -144,7 +144,7 @@ func TestPreflightDiff_SurvivesResume(t *testing.T) {
 		w.intercept = nil
 		time.Sleep(time.Second)
 		w.mustRollOut(t, s)
-		expectSummary(t, w.storedDiff(t, s), "deployment n/web: 3 clusters: template.image 1 → 2")
+		expectSummary(t, w.storedDiff(t, s), "deployment/n/web: 3 clusters: template.image 1 → 2")
 		if n := strings.Count(s.log(), "diff:"); n != 1 {
 			t.Errorf("the diff was logged %d times, want once", n)
 		}

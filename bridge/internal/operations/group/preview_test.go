@@ -76,7 +76,7 @@ func TestDiffGroup_NeverReportsUnchangedWithoutDryRun(t *testing.T) {
 			t.Errorf("got %q, want an unknown result", report.Summary())
 		}
 		expectSummary(t, w.preview(t, workload("Deployment", "web", "web:2")),
-			"deployment n/web: 3 clusters: template.image 1 → 2 ["+noteFromManifest+"]")
+			"deployment/n/web: 3 clusters: template.image 1 → 2 ["+noteFromManifest+"]")
 	})
 }
 
@@ -89,7 +89,7 @@ func TestDiffGroup_OmitsClusterMessagesForSecrets(t *testing.T) {
 			return nil, "", nil
 		}
 		expectSummary(t, w.preview(t, strings.Replace(configMap("a", "1"), "ConfigMap", "Secret", 1)),
-			"secret n/a: 3 clusters: unknown [the dry run was rejected: Invalid (details omitted: may contain Secret data)]")
+			"secret/n/a: 3 clusters: unknown [the dry run was rejected: Invalid (details omitted: may contain Secret data)]")
 	})
 }
 
@@ -110,7 +110,7 @@ func TestDrift_ReportsUncheckedResourcesAndSkipsOldVersions(t *testing.T) {
 		report, err := w.groups().Drift(t.Context(), "shops", nil)
 		must.NoError(t, err)
 		expectSummary(t, report,
-			"replicaSet n/api-v001: 1 cluster: unknown [cannot get replicasets] (shop-00); 1 cluster: unchanged (shop-02)",
+			"replicaset/n/api-v001: 1 cluster: unknown [cannot get replicasets] (shop-00); 1 cluster: unchanged (shop-02)",
 			"not compared: 1 cluster: "+(&memberResult{err: disconnectedError{}}).errorMessage(nil)+" (shop-01)")
 		if len(w.dryRuns) > 0 {
 			t.Errorf("members without drift got dry runs: %v", w.dryRuns)
@@ -127,14 +127,14 @@ func TestDrift_ExplainsChangedValues(t *testing.T) {
 		w.accounts[2].Labels = map[string]string{"tag": "2"}
 		report, err := w.groups().Drift(t.Context(), "shops", nil)
 		must.NoError(t, err)
-		expectSummary(t, report, "deployment n/web: 2 clusters: unchanged; "+
+		expectSummary(t, report, "deployment/n/web: 2 clusters: unchanged; "+
 			"1 cluster: template.image 2 → 1 [deployed with other values than the group has now] (shop-02)")
 	})
 }
 
 func TestDiffGroup_SelectsOneVersionForAllMembers(t *testing.T) {
 	for name, c := range map[string]struct{ deployed, large, want string }{
-		"same values":            {tagPlaceholder, "l", "unchanged: configMap n/a"},
+		"same values":            {tagPlaceholder, "l", "unchanged: configmap/n/a"},
 		"one value changes":      {tagPlaceholder, "xl", "2 clusters: updated [new version]"},
 		"literal to placeholder": {"s", "s", "3 clusters: updated [new version]"},
 	} {
@@ -215,7 +215,7 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 	}{
 		"incomplete first rollout": {func(t *testing.T, w *fixture) {
 			expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "not healthy")
-		}, "deployment n/web: 3 clusters: unknown"},
+		}, "deployment/n/web: 3 clusters: unknown"},
 		"version with different plans": {func(t *testing.T, w *fixture) {
 			w.setValues("s", "l")
 			w.mustRollOut(t, deploy(applyCommand(versioned(workload("ReplicaSet", "api", "1"), "v000"))))
@@ -224,7 +224,7 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 				return []command{applyCommand(versioned(workload("ReplicaSet", "api", member), "v001"))}, nil
 			}
 			w.mustRollOut(t, s)
-		}, "replicaSet n/api-v001: 3 clusters: unknown"},
+		}, "replicaset/n/api-v001: 3 clusters: unknown"},
 		"too many resources": {func(_ *testing.T, w *fixture) {
 			row := w.desired[[2]string{"shops", "configmap/n/a"}]
 			for i := range store.MaxGroupObjects - 1 {

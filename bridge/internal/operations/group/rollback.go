@@ -57,6 +57,11 @@ func rollbackID(rolloutID string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
+// RollbackCommand returns the CLI command that rolls back a rollout.
+func RollbackCommand(group, rolloutID string) string {
+	return "fairlead group rollback " + shell.Quote(group) + " " + rolloutID + " --yes"
+}
+
 // RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
 // first, any bridge resumes the rollback.
 func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOptions) (RolloutStatus, error) {
@@ -80,9 +85,16 @@ func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOption
 	case len(target.changedMembers()) == 0:
 		return RolloutStatus{}, target.rejectRollback("it did not change any cluster")
 	}
+	earlier, err := g.findRecord(ctx, rollbackID(target.row.ID))
+	if err != nil {
+		return RolloutStatus{}, err
+	}
 	report, err := g.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
 	if err != nil {
 		return RolloutStatus{}, err
+	}
+	if earlier != nil {
+		report.MarkEarlierResults(earlier.summary.Rollback)
 	}
 	target.rollback = report
 	return target.status(), nil
@@ -109,8 +121,7 @@ func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) 
 		res.errorMessage += fmt.Sprintf("\nthe rollback has not finished (%s); a bridge will resume it; "+
 			`see "fairlead group status %s --rollout %s"`, err, group, e.id)
 	case !report.HasUndoneRollout():
-		res.errorMessage += fmt.Sprintf("\n%s\nto retry, run \"fairlead group rollback %s %s\"", report.Message(),
-			group, e.id)
+		res.errorMessage += "\n" + report.Message() + "\n" + report.NextStep(RollbackCommand(e.spec.Name, e.id))
 	default:
 		res.errorMessage += "\n" + report.Message()
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -88,7 +89,7 @@ func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, chang
 		case !result.ok():
 			r.recordResult(ctx, c, d, result)
 			return true
-		case d.State == rollback.Superseded && live != nil &&
+		case d.State == rollback.Skipped && live != nil &&
 			(c.Ref.IsNativeKind() || live.NestedObject("spec", "template") != nil):
 			r.recordResult(ctx, c, d, result)
 			return true
@@ -170,8 +171,24 @@ func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d r
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
 			Reason: reason})
 	case d.State != rollback.Unchanged:
-		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State, Reason: d.Reason})
+		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
+			Reason: d.Reason + r.describeEdits(ctx, c, d)})
 	}
+}
+
+// describeEdits returns a suffix for the reason of an edited object, such as ": image by kubectl-set", or "". It reads
+// the object again, because the other reads of a rollback omit the field managers.
+func (r memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d rollback.Decision) string {
+	if d.Unedited == nil {
+		return ""
+	}
+	get := newGet(c.Ref)
+	get.ManagedFields = true
+	live, _ := r.groups.getObject(ctx, r.result.Name, get) // The reason is complete without the suffix.
+	if edits := diff.DescribeEdits(d.Unedited, live); edits != "" {
+		return ": " + edits
+	}
+	return ""
 }
 
 // accessProblem returns why the rollback must not change an object in the member, or "". The circuit breaker is not a
@@ -209,7 +226,7 @@ func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, int
 		reason = r.laterStages[member]
 	}
 	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
-		d = rollback.Decision{State: rollback.Superseded, Reason: reason}
+		d = rollback.Decision{State: rollback.Skipped, Reason: reason}
 	}
 	return d, live, result
 }
@@ -226,8 +243,11 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 		return o.State.IsProblem() && !o.Ref.HasKind("pod")
 	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
-		return rollback.Decision{State: rollback.Failed,
-			Reason: r.result.Objects[i].Ref.String() + " was not rolled back and may need it"}, result
+		reason := " was not rolled back and may need it"
+		if r.DryRun {
+			reason = " would not be rolled back and may need it"
+		}
+		return rollback.Decision{State: rollback.Skipped, Reason: r.result.Objects[i].Ref.String() + reason}, result
 	}
 	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
 		if kept, result := r.checkDependents(ctx, c, live); kept.Reason != "" || !result.ok() {

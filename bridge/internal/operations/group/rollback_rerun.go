@@ -9,7 +9,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // This file finds the members whose previous state is itself the change of a failed rollout, as when a failed stage is
@@ -112,6 +111,6 @@ func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout)
 	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
 	m := &r.report.Members[i]
 	m.State, m.HasEarlierFailure = rollback.MemberNotRestored, true
-	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; `+
-		`run "fairlead group rollback %s %s"`, shell.Quote(r.row.Group), earlier.ID)
+	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
+		RollbackCommand(r.row.Group, earlier.ID))
 }

@@ -67,7 +67,8 @@ func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target
 	r := &rollbackRun{rollbackRequest: req, groups: g, target: target, existing: existing, startedAt: time.Now(),
 		interrupted: map[string]bool{}, isChanged: map[string]bool{},
 		detail: rolloutDetail{Caller: target.detail.Caller, ClaimedObjects: map[string]string{}},
-		report: rollback.Report{RolloutID: target.row.ID, State: rollback.Running, IsAutomatic: !req.isManual}}
+		report: rollback.Report{RolloutID: target.row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
+			IsDryRun: req.DryRun}}
 	isTakeover := existing != nil && existing.isUnfinished()
 	switch {
 	case req.isManual:

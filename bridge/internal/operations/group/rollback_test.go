@@ -136,7 +136,7 @@ func TestRollBack_UndoesEveryKindOfChange(t *testing.T) {
 			before, desired := w.dump(), fmt.Sprint(w.desired)
 			w.mustRollOut(t, deploy(commands...))
 			after := w.dump()
-			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would roll back 3 of 3")
 			w.expectDump(t, after)
 			for range 2 {
 				expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
@@ -156,7 +156,7 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		w.kubectl("shop-00", applyWeb("hotfix"))
 		w.kubectl("shop-01", inNamespace("scale deployment/web --replicas=7"))
 		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete: 2 of 3",
-			"shop-00: did not roll back deployment web (it was changed after the rollout)",
+			"shop-00: did not roll back deployment web (it was changed after the rollout: template.image)",
 			"configMap flags-v002 (deployment web was not rolled back and may need it)")
 		w.expect(t, webKey, "hotfix 1 1", imageField)
 		w.expect(t, webKey, "2 7 2", replicasField)

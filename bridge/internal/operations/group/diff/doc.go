@@ -7,6 +7,7 @@
 //
 // Four files prepare a comparison: predict.go computes the result of a patch or a scale, clouddriver.go and versions.go
 // change a manifest as a pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
+// edits.go names the edited fields that make a rollback skip an object.
 //
 // Invariants:
 //   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from

@@ -38,17 +38,29 @@ func Drift(manifest, dryRun, live plan.Object) Comparison {
 	return Comparison{before: manifest, after: live, fields: w.fields}
 }
 
-// WithoutAdmissionChanges removes the fields that the manager of the last applied manifest still owns. Any other writer
-// would have taken over such a field, so it differs only because a webhook changed it during the apply. A dry run does
-// not repeat that change if the webhook applies only to new objects. Call this only if the last applied manifest is the
-// deployed manifest.
-func (c Comparison) WithoutAdmissionChanges() Comparison {
-	applier := parseManagedFields(c.after).ownerOf(
-		path{{name: "metadata"}, {name: "annotations"}, {name: plan.LastAppliedAnnotation}})
+// MayHaveCreationChanges reports whether a webhook that runs only on creation may have caused a difference. The dry run
+// of an update does not repeat such a change, and the manager of the last applied manifest owns the field.
+//
+// The owner alone is no proof, because a rollback and any other client can write with the same manager.
+func (c Comparison) MayHaveCreationChanges() bool {
+	applier := c.applier()
+	return applier.manager != "" && slices.ContainsFunc(c.fields, func(f field) bool { return f.owner == applier })
+}
+
+// WithoutCreationChanges removes the differences that admission causes when the object is created. created is the
+// result of a dry run that creates the object from the deployed manifest.
+func (c Comparison) WithoutCreationChanges(created plan.Object) Comparison {
+	applier := c.applier()
 	c.fields = slices.DeleteFunc(slices.Clone(c.fields), func(f field) bool {
-		return applier.manager != "" && f.owner == applier
+		return applier.manager != "" && f.owner == applier && equalValues(f.path, f.path.valueIn(created), f.after)
 	})
 	return c
+}
+
+// applier returns the owner of the live object's last applied manifest.
+func (c Comparison) applier() fieldOwner {
+	return parseManagedFields(c.after).ownerOf(
+		path{{name: "metadata"}, {name: "annotations"}, {name: plan.LastAppliedAnnotation}})
 }
 
 // omittedZero is a zero value of a manifest that the API server does not store.

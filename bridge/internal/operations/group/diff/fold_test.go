@@ -64,8 +64,8 @@ func TestReport_FoldsClusters(t *testing.T) {
 				backward.Add(fmt.Sprintf("c%03d", j), web, c.result(j))
 			}
 			report := forward.Report()
-			if got := strings.Join(report.Summary(), "\n"); got != "deployment shop/web: "+c.want {
-				t.Errorf("got  %s\nwant deployment shop/web: %s", got, c.want)
+			if got := strings.Join(report.Summary(), "\n"); got != "deployment/shop/web: "+c.want {
+				t.Errorf("got  %s\nwant deployment/shop/web: %s", got, c.want)
 			}
 			if !reflect.DeepEqual(report, backward.Report()) {
 				t.Error("the report depends on the order of the results")

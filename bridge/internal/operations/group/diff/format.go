@@ -15,7 +15,7 @@ const (
 	maxSummaryLines, maxLineLength = 25, 2000
 )
 
-// Summary returns one line for each resource that differs, such as "deployment shop/web: 198 clusters: image 2.4.0 →
+// Summary returns one line for each resource that differs, such as "deployment/shop/web: 198 clusters: image 2.4.0 →
 // 2.4.1; 2 clusters: also replicas 6 → 3 (shop-7, shop-9)". The last lines list what is unchanged or was not compared.
 func (r *Report) Summary() (lines []string) {
 	var unchanged []string
@@ -130,15 +130,19 @@ func (c Change) withExample(values string) string {
 	return fmt.Sprintf("%s varies by cluster (%s: %s)", c.Field, c.ExampleAccount, values)
 }
 
-// FormatRef returns a resource's name for a report, such as "deployment shop/web".
+// FormatRef returns a resource's name for a report, such as "deployment/shop/web" or "namespace/shop". A sync names
+// resources in the same form.
 func FormatRef(ref plan.Ref) string {
-	switch {
-	case ref.Namespace == "":
-		return strings.TrimSpace(ref.Kind + " " + ref.Name)
+	switch kind := strings.ToLower(ref.Kind); {
+	case ref.Name == "" && ref.Namespace == "":
+		return kind
 	case ref.Name == "":
-		return ref.Kind + " in " + ref.Namespace
+		return kind + " in " + ref.Namespace
+	case ref.Namespace == "":
+		return kind + "/" + ref.Name
+	default:
+		return kind + "/" + ref.Namespace + "/" + ref.Name
 	}
-	return ref.Kind + " " + ref.Namespace + "/" + ref.Name
 }
 
 // formatList names the first items of a list with total items.

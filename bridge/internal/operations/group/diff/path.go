@@ -64,6 +64,22 @@ func (p path) shortName() string {
 	return p.String()
 }
 
+// valueIn returns the value at the path in an object, or nil if there is none.
+func (p path) valueIn(o map[string]any) any {
+	var value any = o
+	for _, s := range p {
+		fields, _ := value.(map[string]any)
+		items, _ := value.([]any)
+		value = fields[s.name]
+		for i, item := range items {
+			if s.mergeKey == "" && strconv.Itoa(i) == s.name || s.mergeKey != "" && keyOf(item, s.mergeKey) == s.name {
+				value = item
+			}
+		}
+	}
+	return value
+}
+
 func (p path) hasPrefix(names ...string) bool {
 	return len(p) >= len(names) &&
 		slices.EqualFunc(p[:len(names)], names, func(s segment, name string) bool { return s.name == name })

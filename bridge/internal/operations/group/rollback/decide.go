@@ -125,6 +125,8 @@ type Decision struct {
 	// State and Reason are the object's result once the action has succeeded.
 	State  ObjectState
 	Reason string
+	// Unedited is the object as the rollout left it. It is set only if the object is skipped because of an edit.
+	Unedited plan.Object
 }
 
 const (
@@ -147,7 +149,7 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case !c.outcomeKnown:
 		var inferred bool
 		if c.after, inferred = c.inferAfter(live); !inferred {
-			return Decision{State: Superseded,
+			return Decision{State: Skipped,
 				Reason: "the rollout's result is unknown, and the resource may have a newer change"}
 		}
 	}
@@ -157,12 +159,16 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case uidOf(c.before) != uidOf(c.after):
 		return c.decideDeleted(live, interrupted)
 	case live == nil || isTerminating(live):
-		return Decision{State: Superseded, Reason: "it was deleted after the rollout"}
+		return Decision{State: Skipped, Reason: "it was deleted after the rollout"}
 	case uidOf(live) != uidOf(c.after) && !hasSameContent(c.after, live):
 		// The UID alone does not decide, because the rollback of a later rollout may have created the object again.
-		return Decision{State: Superseded, Reason: reasonChanged}
+		return c.skipEdited()
 	}
 	return c.decideUpdated(live)
+}
+
+func (c Change) skipEdited() Decision {
+	return Decision{State: Skipped, Reason: reasonChanged, Unedited: c.after}
 }
 
 // decideCreated decides about an object that the rollout created.
@@ -177,7 +183,7 @@ func (c Change) decideCreated(live plan.Object) Decision {
 	case holdsData(c.Ref):
 		return Decision{State: Kept, Reason: "it can hold data"}
 	case uidOf(live) != uidOf(c.after) || !hasSameContent(c.after, live):
-		return Decision{State: Superseded, Reason: reasonChanged}
+		return c.skipEdited()
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Kept, Reason: "removing it would delete its volume claims"}
 	case c.hasOperatorFinalizers(live):
@@ -203,7 +209,7 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case isTerminating(live):
 		return Decision{State: Failed, Reason: "it is still being deleted"}
 	case live == nil && c.after != nil && !interrupted:
-		return Decision{State: Superseded, Reason: "it was deleted after the rollout"}
+		return Decision{State: Skipped, Reason: "it was deleted after the rollout"}
 	case live == nil:
 		return c.decideCreation(Create)
 	case !isRolloutsObject && hasSameContent(c.before, live):
@@ -212,7 +218,7 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 		// An earlier attempt created the object, but did not restore the annotation.
 		return Decision{Action: Update, State: Restored, Target: withLastApplied(live, c.before)}
 	case !isRolloutsObject || !hasSameContent(c.after, live):
-		return Decision{State: Superseded, Reason: reasonChanged}
+		return c.skipEdited()
 	case deletesClaims(live, "whenDeleted"):
 		return Decision{State: Failed, Reason: "recreating it would delete its volume claims"}
 	case c.hasOperatorFinalizers(live):
@@ -238,17 +244,17 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 	scaledByOthers := wanted != replicasOf(after) && wanted != replicasOf(target)
 	switch {
 	case conflict || scaledByOthers && c.Intent.OnlyScales():
-		return Decision{State: Superseded, Reason: reasonChanged}
+		return c.skipEdited()
 	case equal(map[string]any(target), map[string]any(current)):
 		d.Action = NoAction
 	case !c.Intent.OnlyScales() && !c.Intent.IsTrafficPatch && hasNewerContent(c.Ref, before, target):
-		return Decision{State: Superseded, Reason: reasonChanged}
+		return c.skipEdited()
 	case replicasOf(target) < had && (deletesClaims(live, "whenScaled") || deletesClaims(target, "whenScaled")):
 		d.Target, d.State = target.WithReplicas(had), Failed
-		d.Reason = "its replicas were not restored, because scaling down would delete volume claims"
+		d.Reason = "its replicas are not restored, because scaling down would delete volume claims"
 	}
 	if scaledByOthers {
-		d.Reason = "its replicas were changed after the rollout, and were left as they are"
+		d.Reason = "its replicas were changed after the rollout, and are left as they are"
 	}
 	return d
 }

@@ -22,13 +22,13 @@ const (
 	Removed   ObjectState = "removed"
 	// Kept means that a rollback leaves the object by design, for example because it holds data.
 	Kept ObjectState = "kept"
-	// Superseded means that the object has a newer change.
-	Superseded ObjectState = "changed"
-	Failed     ObjectState = "failed"
+	// Skipped means that the object has a newer change, or that an object that was not rolled back may need it.
+	Skipped ObjectState = "skipped"
+	Failed  ObjectState = "failed"
 )
 
 // IsProblem reports whether the object makes a rollback incomplete.
-func (s ObjectState) IsProblem() bool { return s == Superseded || s == Failed }
+func (s ObjectState) IsProblem() bool { return s == Skipped || s == Failed }
 
 // MemberState is the result of a rollback for one member.
 type MemberState string
@@ -58,6 +58,8 @@ type ObjectResult struct {
 	Ref    plan.Ref    `json:"ref"`
 	State  ObjectState `json:"state"`
 	Reason string      `json:"reason,omitempty"`
+	// IsFromEarlierRun is set by Report.MarkEarlierResults.
+	IsFromEarlierRun bool `json:"-"`
 }
 
 // MemberResult is what a rollback did in one member.
@@ -70,6 +72,8 @@ type MemberResult struct {
 	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
 	// previous state is the change of an earlier failed rollout.
 	HasEarlierFailure bool `json:"earlierFailure,omitempty"`
+	// IsFromEarlierRun is set by Report.MarkEarlierResults.
+	IsFromEarlierRun bool `json:"-"`
 }
 
 // IsRestored reports whether the member has its previous state, whether or not it is healthy.
@@ -83,6 +87,8 @@ type Report struct {
 	State       State  `json:"state"`
 	IsAutomatic bool   `json:"automatic,omitempty"`
 	User        string `json:"user,omitempty"`
+	// IsDryRun is true if the report is a prediction. Such a report is never stored.
+	IsDryRun bool `json:"-"`
 	// Members lists the members that the rollout changed.
 	Members []MemberResult `json:"members,omitempty"`
 }
@@ -110,9 +116,43 @@ func (r *Report) HasUndoneRollout() bool {
 func (r *Report) MayHaveChangedMembers() bool {
 	return r != nil && (r.State != Incomplete || slices.ContainsFunc(r.Members, func(m MemberResult) bool {
 		return m.IsRestored() || m.Reason != "" || slices.ContainsFunc(m.Objects, func(o ObjectResult) bool {
-			return o.State != Superseded && o.State != Kept
+			return o.State != Skipped && o.State != Kept
 		})
 	}))
+}
+
+// MarkEarlierResults marks the members and the objects that an earlier run of the rollback had already completed.
+// earlier may be nil.
+func (r *Report) MarkEarlierResults(earlier *Report) {
+	byName := map[string]MemberResult{}
+	for i := 0; earlier != nil && i < len(earlier.Members); i++ {
+		byName[earlier.Members[i].Name] = earlier.Members[i]
+	}
+	for i := range r.Members {
+		m, before := &r.Members[i], byName[r.Members[i].Name]
+		m.IsFromEarlierRun = before.State == MemberRestored && m.State == MemberRestored
+		for j, o := range m.Objects {
+			m.Objects[j].IsFromEarlierRun = m.IsFromEarlierRun ||
+				(o.State == Restored || o.State == Removed) && slices.Contains(before.Objects, o)
+		}
+	}
+}
+
+// hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
+func (r *Report) hasNewerChange() bool {
+	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.State.IsProblem() })
+		return i >= 0 && m.Objects[i].State == Skipped
+	})
+}
+
+// NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
+func (r *Report) NextStep(command string) string {
+	if r.hasNewerChange() {
+		return `a rollback never overwrites a newer change; either deploy the version that you want, ` +
+			`or undo that change and run "` + command + `"`
+	}
+	return `to retry, run "` + command + `"`
 }
 
 // CountMembers returns the number of members that are in any of the states.
@@ -136,12 +176,16 @@ func (r *Report) Finish() {
 func (r *Report) Summary() string {
 	counts := fmt.Sprintf("%d of %d changed clusters", r.CountMembers(MemberRestored, MemberUnhealthy), len(r.Members))
 	var summary string
-	switch r.State {
-	case Pending:
+	switch {
+	case r.State == Pending:
 		return "the rollback is about to start"
-	case Running:
+	case r.State == Running:
 		return "rolling back: " + counts + " restored"
-	case Complete:
+	case r.IsDryRun && r.State == Complete:
+		summary = "would roll back " + counts
+	case r.IsDryRun:
+		summary = "would be incomplete: " + counts + " would be restored"
+	case r.State == Complete:
 		summary = "rolled back " + counts
 	default:
 		summary = "rollback incomplete: " + counts + " restored"

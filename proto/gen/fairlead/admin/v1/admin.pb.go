@@ -8435,9 +8435,11 @@ type Rollback struct {
 	// One line, such as "rolled back 2 of 3 clusters".
 	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
 	// Whether the group's autoRollback setting started the rollback.
-	Automatic     bool               `protobuf:"varint,3,opt,name=automatic,proto3" json:"automatic,omitempty"`
-	User          string             `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
-	Members       []*Rollback_Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	Automatic bool               `protobuf:"varint,3,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	User      string             `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Members   []*Rollback_Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	// What a user can do if the rollback is incomplete. Empty in a dry run.
+	NextStep      string `protobuf:"bytes,6,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8505,6 +8507,13 @@ func (x *Rollback) GetMembers() []*Rollback_Member {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *Rollback) GetNextStep() string {
+	if x != nil {
+		return x.NextStep
+	}
+	return ""
 }
 
 type ReleaseGroupsRequest struct {
@@ -9376,10 +9385,12 @@ type Rollback_Member struct {
 	// One of pending, restored, unhealthy (restored, but a workload did not become healthy), not restored.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the member is unhealthy, or why none of its resources could be restored.
-	Reason        string               `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Resources     []*Rollback_Resource `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reason    string               `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Resources []*Rollback_Resource `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty"`
+	// Whether the member was already restored before this call of RollBackRollout.
+	FromEarlierRun bool `protobuf:"varint,5,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Rollback_Member) Reset() {
@@ -9440,16 +9451,26 @@ func (x *Rollback_Member) GetResources() []*Rollback_Resource {
 	return nil
 }
 
+func (x *Rollback_Member) GetFromEarlierRun() bool {
+	if x != nil {
+		return x.FromEarlierRun
+	}
+	return false
+}
+
 type Rollback_Resource struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// One of restored, removed, kept (it holds data, is in use, or is a Job), changed (it has a newer change), failed.
-	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// One of restored, removed, kept (it holds data, is in use, or is a Job), skipped (it has a newer change, or a
+	// resource that was not rolled back may need it), failed.
+	State  string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Whether the resource already had this result before this call of RollBackRollout.
+	FromEarlierRun bool `protobuf:"varint,6,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Rollback_Resource) Reset() {
@@ -9515,6 +9536,13 @@ func (x *Rollback_Resource) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Rollback_Resource) GetFromEarlierRun() bool {
+	if x != nil {
+		return x.FromEarlierRun
+	}
+	return false
 }
 
 type Group_Last struct {
@@ -10364,24 +10392,27 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12#\n" +
 	"\rallow_partial\x18\x04 \x01(\bR\fallowPartial\"O\n" +
 	"\x17RollBackRolloutResponse\x124\n" +
-	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xc1\x03\n" +
+	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xb3\x04\n" +
 	"\bRollback\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x18\n" +
 	"\asummary\x18\x02 \x01(\tR\asummary\x12\x1c\n" +
 	"\tautomatic\x18\x03 \x01(\bR\tautomatic\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12<\n" +
-	"\amembers\x18\x05 \x03(\v2\".fairlead.admin.v1.Rollback.MemberR\amembers\x1a\x94\x01\n" +
+	"\amembers\x18\x05 \x03(\v2\".fairlead.admin.v1.Rollback.MemberR\amembers\x12\x1b\n" +
+	"\tnext_step\x18\x06 \x01(\tR\bnextStep\x1a\xbe\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12B\n" +
-	"\tresources\x18\x04 \x03(\v2$.fairlead.admin.v1.Rollback.ResourceR\tresources\x1a~\n" +
+	"\tresources\x18\x04 \x03(\v2$.fairlead.admin.v1.Rollback.ResourceR\tresources\x12(\n" +
+	"\x10from_earlier_run\x18\x05 \x01(\bR\x0efromEarlierRun\x1a\xa8\x01\n" +
 	"\bResource\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12(\n" +
+	"\x10from_earlier_run\x18\x06 \x01(\bR\x0efromEarlierRun\"\x16\n" +
 	"\x14ReleaseGroupsRequest\"\x17\n" +
 	"\x15ReleaseGroupsResponse\"\xbf\x05\n" +
 	"\x05Group\x12\x12\n" +

@@ -1,0 +1,94 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+// This file finds out why the desired state of an object is outdated, so that a drift check can name the next step. The
+// step is never to repeat the last deploy, which may be the release that a user is rolling back.
+
+// unknownOutdatedCause is the cause if the rollout that made an object outdated is not among the recent rollouts.
+const unknownOutdatedCause = "the stored state is outdated because of a patch, an undo, an incomplete rollout or " +
+	"rollback, or a deploy without a common manifest; deploy the version that you want"
+
+// explainOutdated sets the cause for each key of causes that a recent rollout of the group explains.
+func (g *Groups) explainOutdated(ctx context.Context, group string, causes map[string]string) error {
+	remaining := len(causes)
+	if remaining == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := g.Journal.RecentRollouts(ctx, group, maxRollbackCandidates)
+	if err != nil {
+		return err
+	}
+	rollbacks, err := g.findRollbacks(ctx, rows)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(rows) && remaining > 0; i++ {
+		r, err := g.findRecord(ctx, rows[i].ID)
+		if err != nil {
+			return err
+		}
+		if r == nil || !r.detail.ObjectsMarkedOutdated {
+			continue
+		}
+		cause := r.outdatedCause(rollbacks[r.row.ID])
+		for key := range desiredStateKeys(r.detail.ClaimedObjects) {
+			if known, isOutdated := causes[key]; isOutdated && known == "" && cause != "" {
+				causes[key] = cause
+				remaining--
+			}
+		}
+	}
+	return nil
+}
+
+// outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
+// rollout. report is the rollout's rollback, or nil.
+func (r *journalRecord) outdatedCause(report *rollback.Report) string {
+	const deploy = "deploy the version that you want"
+	id, command := r.row.ID, RollbackCommand(r.row.Group, r.row.ID)
+	switch {
+	case report.HasUndoneRollout():
+		return ""
+	case report != nil && report.State == rollback.Incomplete:
+		return fmt.Sprintf(`its last rollback is incomplete in %s; %s, or finish it with "%s"`,
+			describeUnrestored(report), deploy, command)
+	case report != nil:
+		return fmt.Sprintf("rollout %s is being rolled back; check again when the rollback has ended", id)
+	case r.isUnfinished():
+		return fmt.Sprintf("rollout %s has not ended; check again when it has", id)
+	case !rollout.Outcome(r.row.State).Succeeded():
+		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
+	case isScaleVerb(r.row.Verb):
+		return ""
+	case slices.Contains([]string{deployVerb, "apply", "create", "replace"}, r.row.Verb):
+		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+
+			"see docs/groups.md#clusters-that-join-later", id)
+	}
+	return fmt.Sprintf("rollout %s (%s) changed it without a manifest; %s", id, r.row.Verb, deploy)
+}
+
+// describeUnrestored names the first members that a rollback did not restore.
+func describeUnrestored(report *rollback.Report) string {
+	const maxNames = 3
+	var names []string
+	for _, m := range report.Members {
+		if !m.IsRestored() {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return strings.Join(names, ", ")
+}
