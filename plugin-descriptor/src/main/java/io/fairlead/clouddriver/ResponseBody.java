@@ -115,7 +115,8 @@ final class ResponseBody extends InputStream implements BodySubscriber<ResponseB
     if (next == END_OF_BODY) {
       ended = true;
       if (failure != null) {
-        throw new IOException(failure.getMessage() == null ? failure.toString() : failure.getMessage(), failure);
+        // The JDK's message describes the state of its HTTP parser, which means nothing in a task log.
+        throw new IOException("the connection to the bridge was lost", failure);
       }
       return;
     }
