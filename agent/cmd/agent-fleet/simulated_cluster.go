@@ -195,7 +195,7 @@ func (e simulatedExecutor) Run(ctx context.Context, op *linkv1.Operation, output
 		err = fmt.Errorf("the simulated cluster does not support %T", op.GetOperation())
 	}
 	if err == nil {
-		_, err = output.Write(d.encode())
+		err = d.writeJSON(output)
 	}
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 	if err != nil {

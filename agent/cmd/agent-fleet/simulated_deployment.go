@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"strconv"
 	"sync"
@@ -124,14 +125,15 @@ func (d deployment) object() map[string]any {
 	}
 }
 
-// encode returns object as JSON, as an agent prints it.
-func (d deployment) encode() []byte {
+// writeJSON writes object as JSON, as an agent prints it.
+func (d deployment) writeJSON(w io.Writer) error {
 	const format = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"annotations":%s,"creationTimestamp":%q,` +
 		`"generation":%d,"labels":%s,"name":%q,"namespace":%q,"resourceVersion":%q,"uid":%q},"spec":%s,` +
 		`"status":{"conditions":%s,"observedGeneration":%d,"availableReplicas":%d,"readyReplicas":%[12]d,` +
 		`"replicas":%[12]d,"updatedReplicas":%[12]d}}` + "\n"
-	return fmt.Appendf(nil, format, d.annotationsJSON, simulatedTime, d.generation, d.labelsJSON, d.name, d.namespace,
+	_, err := fmt.Fprintf(w, format, d.annotationsJSON, simulatedTime, d.generation, d.labelsJSON, d.name, d.namespace,
 		d.version(), d.uid, d.specJSON, conditionsJSON(), d.observedGeneration, d.replicas)
+	return err
 }
 
 func (d deployment) version() string { return strconv.FormatInt(d.resourceVersion, 10) }

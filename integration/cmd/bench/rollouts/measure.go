@@ -19,10 +19,11 @@ const (
 	// targetDuration is the goal for all rollouts together. maxSlowdown is the goal for a deploy beside them.
 	targetDuration = time.Minute
 	maxSlowdown    = 2
-	// singleDeployInterval is the pause between two deploys to the single account.
-	singleDeployInterval = 500 * time.Millisecond
+	// singleDeployInterval is the pause between two deploys to the single account. A shorter pause would take much of
+	// the CPU time from the rollouts, because the account's cluster runs on the same cores.
+	singleDeployInterval = 2 * time.Second
 	// warmUpDeploys are not measured. idleDeploys are measured before the rollouts start.
-	warmUpDeploys, idleDeploys = 3, 20
+	warmUpDeploys, idleDeploys = 3, 12
 )
 
 // measure runs the rollouts, verifies their result and records all figures.

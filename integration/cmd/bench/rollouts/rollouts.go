@@ -92,7 +92,9 @@ func (b *bench) start(ctx context.Context, cleanups *setup.Cleanups) (err error)
 		Cluster:        testenv.EmbeddedCluster,
 		WithoutKubectl: true,
 		DiesWithParent: true,
-		MemoryLimits:   map[string]int{testenv.BridgeProgram: setup.BridgeMemoryLimitMiB << 20},
+		// Use the sizes of "bench cache". The small redo log of the test environments causes repeated page writes.
+		DatabaseArgs: []string{"--innodb-buffer-pool-size=1G", "--innodb-log-file-size=1G"},
+		MemoryLimits: map[string]int{testenv.BridgeProgram: setup.BridgeMemoryLimitMiB << 20},
 		ConfigureBridge: func(config map[string]any) {
 			accounts, _ := config["accounts"].(map[string]any)
 			if accounts == nil {
