@@ -1,9 +1,9 @@
 package accounts
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -228,12 +228,9 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all = make([]Account, 0, len(r.accounts))
-	for _, a := range r.accounts {
-		all = append(all, r.accountWithSessions(a))
+	for _, name := range slices.Sorted(maps.Keys(r.accounts)) {
+		all = append(all, r.accountWithSessions(r.accounts[name]))
 	}
-	slices.SortFunc(all, func(a, b Account) int {
-		return cmp.Compare(a.Declaration.GetName(), b.Declaration.GetName())
-	})
 	return all, strconv.FormatUint(r.listRevision, 10), r.loaded
 }
 
