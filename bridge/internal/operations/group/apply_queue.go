@@ -28,9 +28,11 @@ func (g *Groups) newApplyQueue(ctx context.Context) (_ *applyQueue, done func())
 	q := &applyQueue{groups: g}
 	q.waitCtx, q.cancelWaits = context.WithCancel(ctx)
 	g.capacity.runningRollouts.Add(1)
+	g.capacity.burst.Add(1)
 	return q, func() {
 		q.cancelWaits()
 		g.capacity.runningRollouts.Add(-1)
+		g.capacity.burst.Add(-1)
 	}
 }
 

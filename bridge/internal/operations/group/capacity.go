@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/admission"
+	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -28,11 +29,13 @@ const (
 	// Each queue may use a share of the limits of the bridge, an agent and an account. A share of 4 means a quarter.
 	operationShare, watchShare, rollbackShare = 4, 4, 8
 	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
-	// the clusters are, they allow 640 operations per second.
+	// the clusters are, they allow 640 operations per second while the CPU is not saturated.
 	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
 	// busyMemberCount is the number of dry runs and applies above which rollouts divide maxActiveMembers between them.
 	// Each rollout keeps at least minConcurrentMembers.
 	busyMemberCount, maxActiveMembers, minConcurrentMembers = 256, 512, 4
+	// minBurstRollouts is the number of rollouts from which the bridge uses its spare memory to save CPU time.
+	minBurstRollouts = 20
 	// operationQueueTimeout is how long an operation waits for capacity.
 	operationQueueTimeout = 10 * time.Minute
 )
@@ -47,6 +50,8 @@ type capacity struct {
 	rollbackListSlots chan struct{}
 	// activeMembers counts the dry runs and applies of all rollouts, including those that wait for admission.
 	runningRollouts, activeMembers atomic.Int64
+	// burst counts the running rollouts, to collect garbage less often while there are many.
+	burst *container.BurstTracker
 	// applies admits an Apply before operations does, within lower limits (applyShareOf).
 	applies *admission.Queue
 	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
@@ -71,7 +76,8 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		MaxPerAgent: applyShareOf(agentOperations / operationShare)})
 	newQueue := func(name string, share, starting int, upstream *admission.Queue) shareQueue {
 		q := admission.NewQueue(admission.Limits{MaxTotal: limits.Operations / share,
-			MaxPerAgent: agentOperations / share, MaxStarting: starting, StartTimeout: operationStartTimeout})
+			MaxPerAgent: agentOperations / share, MaxStarting: starting, StartTimeout: operationStartTimeout,
+			IsCPUBusy: admission.IsCPUBusy})
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace:   "fairlead",
 			Subsystem:   "bridge",
@@ -94,6 +100,7 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		rollbackListSlots: make(chan struct{}, maxLargeLists),
 		heartbeatSlots:    make(chan struct{}, maxConcurrentHeartbeats),
 		applies:           applies,
+		burst:             &container.BurstTracker{MinTasks: minBurstRollouts},
 
 		comparisonSlots:    make(chan struct{}, maxConcurrentComparisons),
 		comparisonListSlot: make(chan struct{}, 1),

@@ -6,7 +6,8 @@
 //     so the callers bound the length of a queue.
 //   - Flows take turns. A flow with many requests cannot delay another flow by more than one request per turn.
 //   - A request that waits for its account or its agent blocks no other request.
-//   - A slow cluster cannot slow down the others for longer than Limits.StartTimeout per request.
+//   - A slow cluster cannot slow down the others for longer than Limits.StartTimeout per request, unless the CPU is
+//     busy anyway.
 package admission
 
 import (
@@ -29,7 +30,13 @@ type Limits struct {
 	// waiting for its cluster, so it no longer counts. Zero means no limit.
 	MaxStarting  int
 	StartTimeout time.Duration
+	// IsCPUBusy reports whether the process has a backlog of work. Requests are then slow because they wait for the
+	// CPU, so they keep counting toward MaxStarting, for at most maxStartExtensions further timeouts. It may be nil.
+	IsCPUBusy func() bool
 }
+
+// maxStartExtensions keeps a busy CPU and a few slow clusters from blocking all other clusters.
+const maxStartExtensions = 10
 
 // Request asks for permission to run an operation.
 type Request struct {
@@ -68,6 +75,7 @@ type ticket struct {
 	ready                  chan struct{}
 	isAdmitted, isStarting bool
 	startTimer             *time.Timer
+	startExtensions        int
 }
 
 // NewQueue returns an empty queue.
@@ -134,6 +142,12 @@ func (q *Queue) admit(t *ticket) {
 		t.isStarting, t.startTimer = true, time.AfterFunc(q.limits.StartTimeout, func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
+			if t.isStarting && t.startExtensions < maxStartExtensions && q.limits.IsCPUBusy != nil &&
+				q.limits.IsCPUBusy() {
+				t.startExtensions++
+				t.startTimer.Reset(q.limits.StartTimeout)
+				return
+			}
 			q.endStart(t)
 			q.admitWaiting()
 		})

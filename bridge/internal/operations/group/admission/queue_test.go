@@ -97,6 +97,18 @@ func TestQueue_SlowRequestsStopCountingAsStarting(t *testing.T) {
 	})
 }
 
+func TestQueue_BusyCPUExtendsStartTimeoutWithinLimit(t *testing.T) {
+	limits := Limits{MaxTotal: 3, MaxPerAgent: 9, MaxStarting: 1, StartTimeout: time.Second,
+		IsCPUBusy: func() bool { return true }}
+	withQueue(t, limits, func(h *harness) {
+		h.request(h.t.Context(), "axp", "axq")
+		time.Sleep(maxStartExtensions * time.Second)
+		h.expect("axp", 1)
+		time.Sleep(time.Second)
+		h.expect("axp axq", 0)
+	})
+}
+
 func TestQueue_CanceledRequestLeavesQueue(t *testing.T) {
 	withQueue(t, Limits{MaxTotal: 1, MaxPerAgent: 9}, func(h *harness) {
 		ctx, cancel := context.WithCancel(h.t.Context())
