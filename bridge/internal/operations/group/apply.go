@@ -199,6 +199,7 @@ func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detai
 	if t.Ref, t.FingerprintAfter = step.Ref, new(live.Fingerprint()); live != nil {
 		t.Ref = live.Ref()
 	}
+	t.unobservedVersion = live.UnobservedVersion()
 	detail.Objects[step.Ref.Key()] = t
 	return objectRead{live, result.output}, successResult(result.member)
 }

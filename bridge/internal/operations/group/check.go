@@ -150,7 +150,7 @@ func (c *healthChecker) readWorstStatus(ctx context.Context, verify bool) (step 
 		if !verify && !s.needsHealthCheck || c.detail.Objects[s.Ref.Key()].RanToCompletion {
 			continue
 		}
-		switch o := c.readObjectStatus(ctx, s.Step, "", 0); {
+		switch o := c.readCurrentStatus(ctx, s.Step); {
 		case o.result != nil && o.result.Code != rollout.Success:
 			return s.Step, o
 		case o.result == nil && (worst.result != nil || o.failsBefore(worst.failsAt)):
@@ -158,6 +158,25 @@ func (c *healthChecker) readWorstStatus(ctx context.Context, verify bool) (step 
 		}
 	}
 	return step, worst
+}
+
+// readCurrentStatus reads and assesses a step's object. The first read after a change waits briefly for the object's
+// controller, because the object cannot be healthy before the controller has seen the change.
+func (c *healthChecker) readCurrentStatus(ctx context.Context, step plan.Step) objectStatus {
+	t := c.detail.Objects[step.Ref.Key()]
+	version := t.unobservedVersion
+	if version == "" {
+		return c.readObjectStatus(ctx, step, "", 0)
+	}
+	t.unobservedVersion = ""
+	c.detail.Objects[step.Ref.Key()] = t
+	// Count from the start of the check, so that the waits for several objects do not add up. Leave half of the
+	// remaining time, so that a short timeout still reports the object's status.
+	wait := watchTimeout - time.Since(c.detail.firstCheckAt)
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return c.readObjectStatus(ctx, step, version, wait)
 }
 
 // awaitChange returns an object's latest status when the object changes, when its fail-after limit expires, or at the
@@ -202,9 +221,9 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		reason := t.Ref.String() + ": " + a.toProblem(nil, step.MayTouchSecret).Reason
 		return objectStatus{problem: rollout.Problem{Reason: reason}}
 	}
-	current := live.Fingerprint()
+	current := live.ContentFingerprint()
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
-		t.FingerprintAfter = &current
+		t.FingerprintAfter = new(live.Fingerprint())
 		c.detail.Objects[key] = t
 	}
 	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {

@@ -49,7 +49,7 @@ type actionDriver struct {
 // runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
 // can be resumed.
 func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
-	ctx = operations.WithDescriptionCache(ctx)
+	ctx = withSharedDecoder(operations.WithDescriptionCache(ctx))
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	d := &actionDriver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
 	var done func()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -88,7 +89,8 @@ func needsBaseline(step plan.Step) bool {
 
 func (e *execution) recordBaseline(ctx context.Context, member string, step plan.Step,
 	detail *memberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
-	live, a := e.groups.getObjectWithRetry(ctx, e.agentDeadline, member, step.Ref)
+	// Keep the read out of the history, which has the dry run of the same object.
+	live, a := e.groups.getObjectWithRetry(call.WithRepeatedRead(ctx), e.agentDeadline, member, step.Ref)
 	if !a.ok() {
 		return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
 			a.isDisconnected()), false
@@ -97,12 +99,13 @@ func (e *execution) recordBaseline(ctx context.Context, member string, step plan
 	if hasVersionCollision(step, live) {
 		return e.stepFailure(member, step, versionCollisionProblem(step)), false
 	}
-	t, inherited, err := e.inheritFromPreviousAttempt(member, step, live.Fingerprint())
+	fingerprint := live.Fingerprint()
+	t, inherited, err := e.inheritFromPreviousAttempt(member, step, fingerprint)
 	if err != nil {
 		return e.stepFailure(member, step, problemf("%s", err)), false
 	}
 	if detail.AppliedByEarlierAttempt = inherited; !inherited {
-		t = trackedObject{Ref: step.Ref, FingerprintBefore: new(live.Fingerprint())}
+		t = trackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
 		if live != nil {
 			t.Ref = live.Ref()
 		}

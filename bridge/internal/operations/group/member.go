@@ -56,6 +56,15 @@ type memberResult struct {
 	truncated bool
 	// inconclusive reports that the success stands for a dry run that had no result.
 	inconclusive bool
+	// decoder decodes the output. It may be nil.
+	decoder *plan.SharedDecoder
+}
+
+type sharedDecoderKey struct{}
+
+// withSharedDecoder lets the objects that are read with the returned context share memory. They must not be modified.
+func withSharedDecoder(ctx context.Context) context.Context {
+	return context.WithValue(ctx, sharedDecoderKey{}, &plan.SharedDecoder{})
 }
 
 func successResult(member string) memberResult {
@@ -135,8 +144,9 @@ func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *l
 	}
 	defer release()
 	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
+	decoder, _ := ctx.Value(sharedDecoderKey{}).(*plan.SharedDecoder)
 	return memberResult{member: member, outcome: outcome, err: err, output: output.buf.Bytes(),
-		truncated: output.truncated}
+		truncated: output.truncated, decoder: decoder}
 }
 
 // retryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.
@@ -217,7 +227,7 @@ func (a *memberResult) decodeObject() (plan.Object, error) {
 	if a.truncated {
 		return nil, errOutputTooLong
 	}
-	o, err := plan.Decode(a.output)
+	o, err := a.decoder.Decode(a.output)
 	if err != nil {
 		return nil, errNotAnObject
 	}

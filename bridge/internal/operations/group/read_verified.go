@@ -53,10 +53,11 @@ func (g *Groups) verifiedMembers(ctx context.Context, group string, members []st
 	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
 		return verified
 	}
-	confirmed := map[string]bool{}
+	confirmed, decoder := map[string]bool{}, &plan.SharedDecoder{}
 	if err := g.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
 		func(member string, body []byte) {
-			confirmed[member] = g.isHealthyRow(member, body, fingerprints[member])
+			row, _ := decoder.Decode(body) // An invalid row has no object.
+			confirmed[member] = g.isHealthyRow(member, row, fingerprints[member])
 		},
 	); err != nil {
 		return nil
@@ -86,13 +87,12 @@ func (g *Groups) healthyFingerprints(ctx context.Context, group string, ref plan
 }
 
 // isHealthyRow reports whether a member's cache row has a healthy object with the given fingerprint.
-func (g *Groups) isHealthyRow(member string, body []byte, want *plan.Fingerprint) bool {
-	row, _ := plan.Decode(body) // An invalid row has no object.
+func (g *Groups) isHealthyRow(member string, row plan.Object, want *plan.Fingerprint) bool {
 	object := row.NestedObject("attributes", "manifest")
 	if object == nil {
 		return false
 	}
-	got := object.Fingerprint()
+	got := object.ContentFingerprint()
 	return want.Matches(got) && want.Replicas == got.Replicas &&
 		g.HealthPolicy.For(member).Assess(object, nil).State == health.Healthy
 }

@@ -96,6 +96,9 @@ type trackedObject struct {
 	// RanToCompletion is true once a Job or a Pod has completed. Deleting the object after that is not a failure.
 	RanToCompletion bool         `json:"finished,omitempty"`
 	Soak            soakedObject `json:"soak,omitzero"`
+	// unobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that
+	// change. The first health check clears it.
+	unobservedVersion string
 }
 
 func (m *memberDetail) clone() *memberDetail {
@@ -143,10 +146,24 @@ func (g *Groups) encryptJSON(id string, value any) ([]byte, error) {
 	return g.Encrypter.Encrypt(rolloutEncryptionContext(id), content)
 }
 
+// encryptDetail is like encryptJSON, but compresses the detail, because a rollout writes it with each save and its
+// members have mostly the same fingerprints. Other columns are not compressed, because release 0.2.0 reads them.
+func (g *Groups) encryptDetail(id string, detail rolloutDetail) ([]byte, error) {
+	content, err := g.previous.codec.Encode(detail)
+	if err != nil { // The detail exceeds the limits of the codec.
+		return g.encryptJSON(id, detail)
+	}
+	return g.Encrypter.Encrypt(rolloutEncryptionContext(id), content)
+}
+
+// decryptJSON is the inverse of encryptJSON and encryptDetail.
 func (g *Groups) decryptJSON(id string, ciphertext []byte, value any) error {
 	content, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), ciphertext)
 	if err != nil {
 		return err
+	}
+	if rollback.IsCompressed(content) {
+		return g.previous.codec.Decode(content, value)
 	}
 	return json.Unmarshal(content, value)
 }

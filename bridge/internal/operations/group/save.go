@@ -21,7 +21,7 @@ const (
 	// journals. Heartbeats have their own limit, so that large writes cannot delay the renewal of leases.
 	maxConcurrentSaves, maxConcurrentHeartbeats = 6, 4
 	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
-	progressSaveDelayPerRollout, maxProgressSaveDelay = 50 * time.Millisecond, 5 * time.Second
+	progressSaveDelayPerRollout, maxProgressSaveDelay = 100 * time.Millisecond, 10 * time.Second
 )
 
 // progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
@@ -171,6 +171,6 @@ func (e *execution) encodeJournalRow(state rollout.State) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.journalRow.EncryptedDetail, err = e.groups.encryptJSON(e.id, e.detail)
+	e.journalRow.EncryptedDetail, err = e.groups.encryptDetail(e.id, e.detail)
 	return err
 }

@@ -40,12 +40,14 @@ func (o Object) Fingerprint() Fingerprint {
 		replicas, _ := spec["replicas"].(json.Number)
 		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 		// Encode the template and the spec only once. They are most of the object, and several hashes cover them.
+		e := newScratchEncoder()
+		defer e.release()
 		spec = withoutReplicas(spec)
-		template := encodeOnce(spec["template"])
+		template := e.encode(spec["template"])
 		if spec["template"] != nil {
 			spec["template"] = template
 		}
-		encodedSpec := encodeOnce(spec)
+		encodedSpec := e.encode(spec)
 		if spec != nil {
 			content["spec"] = encodedSpec
 		}
@@ -60,6 +62,20 @@ func (o Object) Fingerprint() Fingerprint {
 		f.ContentHash = hashJSON(o.LastApplied().Content())
 	}
 	f.FullHash = o.fullHash(content)
+	return f
+}
+
+// ContentFingerprint is like Fingerprint, but faster for a controller, because it omits the controller's
+// PodTemplateHash and FullHash. The result is sufficient for Fingerprint.Matches.
+func (o Object) ContentFingerprint() Fingerprint {
+	if o == nil || !o.Ref().IsController() {
+		return o.Fingerprint()
+	}
+	spec := o.NestedObject("spec")
+	replicas, _ := spec["replicas"].(json.Number)
+	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"),
+		ContentHash: hashJSON(withoutReplicas(spec))}
+	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }
 
@@ -95,12 +111,9 @@ func withoutReplicas(spec Object) Object {
 }
 
 func hashJSON(value any) string {
-	content, isEncoded := value.(encodedJSON)
-	if !isEncoded {
-		const typicalBytes = 6 << 10
-		content = appendJSON(make([]byte, 0, typicalBytes), value)
-	}
-	sum := sha256.Sum256(content)
+	e := newScratchEncoder()
+	defer e.release()
+	sum := sha256.Sum256(e.encode(value))
 	return hex.EncodeToString(sum[:12])
 }
 

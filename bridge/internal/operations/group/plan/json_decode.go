@@ -17,11 +17,13 @@ type fastDecoder struct {
 	// text is the input that has not been decoded yet.
 	text   string
 	failed bool
+	// shared may be nil.
+	shared *SharedDecoder
 }
 
 // decodeFast returns the object at the start of content, or nil if the caller must use encoding/json.
-func decodeFast(content []byte) Object {
-	d := fastDecoder{text: string(content)}
+func decodeFast(content []byte, shared *SharedDecoder) Object {
+	d := fastDecoder{text: string(content), shared: shared}
 	if o, isObject := d.value(0).(map[string]any); isObject && !d.failed {
 		return o
 	}
@@ -63,7 +65,11 @@ func (d *fastDecoder) value(depth int) any {
 			}
 			key := d.string(false)
 			d.require(':')
-			object[key] = d.value(depth + 1)
+			if d.shared != nil && !d.failed && isSharedField(key) {
+				object[key] = d.shared.decodeValue(d, depth+1)
+			} else {
+				object[key] = d.value(depth + 1)
+			}
 		}
 		return object
 	case d.accept('['):

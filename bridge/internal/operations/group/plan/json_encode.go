@@ -3,15 +3,34 @@ package plan
 import (
 	"encoding/json"
 	"slices"
+	"sync"
 )
 
 // encodedJSON is a value that is already encoded.
 type encodedJSON []byte
 
-// encodeOnce encodes a value that several larger values contain.
-func encodeOnce(value any) encodedJSON {
-	const typicalBytes = 2048
-	return appendJSON(make([]byte, 0, typicalBytes), value)
+// scratchEncoder encodes values into a buffer that is reused, because a rollout computes several hashes for each
+// member.
+type scratchEncoder struct{ buffer []byte }
+
+var scratchEncoders = sync.Pool{New: func() any { return &scratchEncoder{} }}
+
+// newScratchEncoder returns an encoder. The caller must call release.
+func newScratchEncoder() *scratchEncoder {
+	e, _ := scratchEncoders.Get().(*scratchEncoder)
+	return e
+}
+
+// encode returns the JSON of a value. The result is valid until release is called.
+func (e *scratchEncoder) encode(value any) encodedJSON {
+	start := len(e.buffer)
+	e.buffer = appendJSON(e.buffer, value)
+	return e.buffer[start:]
+}
+
+func (e *scratchEncoder) release() {
+	e.buffer = e.buffer[:0]
+	scratchEncoders.Put(e)
 }
 
 // appendJSON appends exactly the bytes that json.Marshal returns for a decoded value, but avoids reflection for the

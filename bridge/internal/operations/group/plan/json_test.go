@@ -17,7 +17,7 @@ const jsonSample = `{"kind":"Deployment", "n":[0,-1,2.50,1e3,true,false,null,[],
 // decodeFast accepted the input.
 func compareWithStandardLibrary(t *testing.T, content []byte) bool {
 	t.Helper()
-	got := decodeFast(content)
+	got := decodeFast(content, nil)
 	if got == nil {
 		return false
 	}
@@ -73,6 +73,21 @@ func TestFingerprint_HashesWhatStandardLibraryEncodes(t *testing.T) {
 			got.PodTemplateHash != hash(o.NestedObject("spec")["template"]) ||
 			got.FullHash != hash([]any{o.comparableContent(), Object{}, Object{}, nil}) {
 			t.Errorf("spec %s: the hashes of %+v differ from those of stored fingerprints", spec, got)
+		}
+	}
+}
+
+func TestContentFingerprint_MatchesFingerprint(t *testing.T) {
+	for _, kind := range []string{"Deployment", "DaemonSet", "ConfigMap"} {
+		o, err := Decode([]byte(`{"apiVersion":"apps/v1","kind":"` + kind + `","metadata":{"uid":"u"},"data":{"a":"1"},` +
+			`"spec":{"replicas":2,"template":` + jsonSample + `}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, want := o.ContentFingerprint(), o.Fingerprint()
+		got.PodTemplateHash, got.FullHash = want.PodTemplateHash, want.FullHash
+		if got != want || got.ContentHash == "" {
+			t.Errorf("%s: got %+v, want %+v", kind, got, want)
 		}
 	}
 }

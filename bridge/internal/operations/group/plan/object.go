@@ -32,9 +32,14 @@ type Object map[string]any
 
 // Decode decodes one JSON object.
 func Decode(content []byte) (Object, error) {
-	if o := decodeFast(content); o != nil {
+	if o := decodeFast(content, nil); o != nil {
 		return o, nil
 	}
+	return decodeStandard(content)
+}
+
+// decodeStandard is like Decode, but always uses encoding/json.
+func decodeStandard(content []byte) (Object, error) {
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.UseNumber()
 	var o Object
@@ -219,4 +224,15 @@ func (o Object) generateName(seed string) bool {
 	}
 	metadata["name"] = string(name)
 	return true
+}
+
+// UnobservedVersion returns the resourceVersion of a controller whose status describes an earlier generation. It
+// returns "" for every other object.
+func (o Object) UnobservedVersion() string {
+	metadata := o.NestedObject("metadata")
+	generation, hasGeneration := metadata["generation"].(json.Number)
+	if !hasGeneration || !o.Ref().IsController() || o.NestedObject("status")["observedGeneration"] == generation {
+		return ""
+	}
+	return metadata.StringField("resourceVersion")
 }

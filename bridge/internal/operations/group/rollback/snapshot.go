@@ -133,3 +133,6 @@ func (c *Codec) Decode(compressed []byte, value any) error {
 	}
 	return err
 }
+
+// IsCompressed reports whether content is a result of a Codec, rather than plain JSON.
+func IsCompressed(content []byte) bool { return new(zstd.Header).Decode(content) == nil }
