@@ -64,9 +64,9 @@ func (r *journalRecord) outdatedCause(report *rollback.Report) string {
 		return fmt.Sprintf(`its last rollback is incomplete in %s; %s, or finish it with "%s"`,
 			describeUnrestored(report), deploy, command)
 	case report != nil:
-		return fmt.Sprintf("rollout %s is being rolled back; check again when the rollback has ended", id)
+		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", id)
 	case r.isUnfinished():
-		return fmt.Sprintf("rollout %s has not ended; check again when it has", id)
+		return fmt.Sprintf("rollout %s is still running; retry after it finishes", id)
 	case !rollout.Outcome(r.row.State).Succeeded():
 		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
 	case isScaleVerb(r.row.Verb):

@@ -41,12 +41,12 @@ func Outcome(op *linkv1.Operation, outcome *linkv1.Outcome) *linkv1.Outcome {
 	outcome = proto.CloneOf(outcome)
 	for _, lines := range [][]string{outcome.GetWarnings(), outcome.GetNotes()} {
 		for i, line := range lines {
-			lines[i] = request.removeEcho(line)
+			lines[i] = request.redactMessage(line)
 		}
 	}
 	problems := request.problems
 	for _, f := range outcome.GetFailures() {
-		f.Context, f.Message = request.removeEcho(f.GetContext()), request.removeEcho(f.GetMessage())
+		f.Context, f.Message = request.redactMessage(f.GetContext()), request.redactMessage(f.GetMessage())
 		if len(problems) > 0 && mayBeDecodingError(f) {
 			f.Message = strings.TrimSpace(f.GetMessage()) + " (" + strings.Join(problems, "; ") + ")"
 			problems = nil
@@ -56,7 +56,7 @@ func Outcome(op *linkv1.Operation, outcome *linkv1.Outcome) *linkv1.Outcome {
 }
 
 // Text is like Outcome, for a single text from the cluster, such as the status of a resource that op deployed.
-func Text(op *linkv1.Operation, text string) string { return inspectRequest(op).removeEcho(text) }
+func Text(op *linkv1.Operation, text string) string { return inspectRequest(op).redactMessage(text) }
 
 func mayBeDecodingError(f *linkv1.Failure) bool {
 	switch f.GetReason() {
@@ -66,8 +66,8 @@ func mayBeDecodingError(f *linkv1.Failure) bool {
 	return false
 }
 
-// removeEcho removes quoted objects first, because they can have live values that are not in the request.
-func (r *secretRequest) removeEcho(text string) string {
+// redactMessage removes quoted objects first, because they can have live values that are not in the request.
+func (r *secretRequest) redactMessage(text string) string {
 	text = kubectlPatchPattern.ReplaceAllString(text, "$1 "+omittedValue+" for:")
 	text = parserExcerptPattern.ReplaceAllString(text, "$1$2$3$4"+omittedValue)
 	return r.removeValues(removeObjects(text))
