@@ -4,7 +4,7 @@
 // API servers, admission webhooks and kubectl quote the request in errors and warnings, in forms that cannot be
 // enumerated. So stored messages come from allow lists (message.go), and so do the messages in diffs and drift reports
 // (fields.go). The caller of an operation needs the cluster's explanation, and gets it without the quoted objects and
-// without the request's own values (outcome.go, request.go).
+// without the request's own values (outcome.go, request.go, values.go).
 //
 // Invariants:
 //   - an operation may touch a Secret unless every kind in it is known to be another kind;

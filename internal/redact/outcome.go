@@ -2,11 +2,12 @@ package redact
 
 import (
 	"regexp"
-	"slices"
 	"strings"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -14,11 +15,10 @@ import (
 
 const (
 	omittedValue = "(omitted)"
-	// minValueBytes is the length from which a value is searched for. A shorter value cannot be distinguished from the
-	// message's own words and numbers.
-	minValueBytes = 4
-	// minDistinctiveBytes is the length from which a value is also removed if it is only a part of a word.
-	minDistinctiveBytes = 8
+	// ellipsis ends a text that the bridge or an agent has truncated.
+	ellipsis = "…"
+	// maxMessageBytes limits the text that is searched for values, because each line of each value needs a search.
+	maxMessageBytes = 8 << 10
 )
 
 var (
@@ -27,8 +27,10 @@ var (
 	// parserExcerptPattern matches the excerpts in the errors of JSON and YAML parsers.
 	parserExcerptPattern = regexp.MustCompile(`(?s)(unable to parse )"(?:\\.|[^"\\])*"|( byte of )\.\.\.\|.*|` +
 		"(unknown anchor )'.*'|(cannot (?:unmarshal|decode) !!\\w+ )`.*`")
-	// objectStartPattern matches the start of an object or a list, printed as JSON or by Go's fmt package.
-	objectStartPattern = regexp.MustCompile(`map\[|\[?[\[{]\\*"|&?[\w.]+\{[A-Z]\w*:|\[\]\w+(?: \{\})?\{`)
+	// objectStartPattern matches the start of an object or a list, printed as JSON or by Go's fmt package. JSON must
+	// start with a key, because policies explain themselves with sets and lists such as {"owner"} and ["ALL"].
+	objectStartPattern = regexp.MustCompile(`\[?\{(?:\s|\\+[nrt])*\\*"[^"]*"\s*:|` +
+		`map\[|&?[\w.]+\{[A-Z]\w*:|\[\]\w+(?: \{\})?\{`)
 	// sliceTypePattern matches the three bytes that start a Go type such as []uint8, whose bracket ends no object.
 	sliceTypePattern = regexp.MustCompile(`\[\]\w`)
 )
@@ -70,7 +72,17 @@ func mayBeDecodingError(f *linkv1.Failure) bool {
 func (r *secretRequest) redactMessage(text string) string {
 	text = kubectlPatchPattern.ReplaceAllString(text, "$1 "+omittedValue+" for:")
 	text = parserExcerptPattern.ReplaceAllString(text, "$1$2$3$4"+omittedValue)
-	return r.removeValues(removeObjects(text))
+	// Truncate only after removing the objects, because the cause of an error often follows a large object.
+	return r.removeValues(truncateMessage(removeObjects(text)))
+}
+
+// truncateMessage truncates a text that exceeds maxMessageBytes, and drops the last word, which may be incomplete.
+func truncateMessage(text string) string {
+	if len(text) <= maxMessageBytes {
+		return text
+	}
+	isInWord := func(r rune) bool { return !unicode.IsSpace(r) }
+	return strings.TrimRightFunc(truncate.Bytes(text, maxMessageBytes), isInWord) + ellipsis
 }
 
 // removeObjects removes everything from the start of the first object to the end of the last one. It does not look for
@@ -86,54 +98,4 @@ func removeObjects(text string) string {
 		end = len(rest) // The message may have been truncated within the object.
 	}
 	return text[:start[0]] + omittedValue + rest[end:]
-}
-
-// removeValues removes the request's Secret values. It keeps a value that is only a part of a phrase by which the
-// bridge classifies errors, such as a user name that equals the namespace.
-func (r *secretRequest) removeValues(text string) string {
-	kept, hidden := make([]bool, len(text)), make([]bool, len(text))
-	for _, phrase := range r.phrases {
-		forEachMatch(text, phrase, func(start, end int) { fill(kept[start:end]) })
-	}
-	for value := range r.values {
-		forEachMatch(text, value, func(start, end int) {
-			isInWord := start > 0 && isAlphanumeric(text[start-1]) || end < len(text) && isAlphanumeric(text[end])
-			if (!isInWord || len(value) >= minDistinctiveBytes) && !allSet(kept[start:end]) {
-				fill(hidden[start:end])
-			}
-		})
-	}
-	var out strings.Builder
-	for i := range len(text) {
-		if !hidden[i] {
-			out.WriteByte(text[i])
-		} else if i == 0 || !hidden[i-1] {
-			out.WriteString(omittedValue)
-		}
-	}
-	return out.String()
-}
-
-// forEachMatch calls fn with the bounds of each occurrence of part, which must not be empty.
-func forEachMatch(text, part string, fn func(start, end int)) {
-	for offset := 0; ; {
-		i := strings.Index(text[offset:], part)
-		if i < 0 {
-			return
-		}
-		offset += i + len(part)
-		fn(offset-len(part), offset)
-	}
-}
-
-func fill(flags []bool) {
-	for i := range flags {
-		flags[i] = true
-	}
-}
-
-func allSet(flags []bool) bool { return !slices.Contains(flags, false) }
-
-func isAlphanumeric(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }

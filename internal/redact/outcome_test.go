@@ -1,6 +1,8 @@
 package redact
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -10,7 +12,8 @@ import (
 func TestOutcome_RemovesQuotedValues(t *testing.T) {
 	const (
 		secret = `{"kind":"Secret","metadata":{"name":"s","namespace":"shop-eu"},"data":{"token":"aHVudGVyMw=="},` +
-			`"stringData":{"password":"hun\"ter2","db":"shop","user":"support","env":"test","key":"line one\nline two"}}`
+			`"stringData":{"password":"hun\"ter2","db":"shop","user":"support","env":"test",` +
+			`"key":"line one\nline two"}}`
 		denied = `admission webhook "policy" denied the request: `
 	)
 	for name, c := range map[string]struct{ manifests, message, want string }{
@@ -47,6 +50,72 @@ func TestOutcome_RemovesQuotedValues(t *testing.T) {
 		}
 		if original.GetFailures()[0].GetMessage() != c.message {
 			t.Errorf("%s: the original outcome was changed", name)
+		}
+	}
+}
+
+// applySecret returns an operation that applies a Secret with one value.
+func applySecret(value string) *linkv1.Operation {
+	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
+		Manifests: []byte(`{"kind":"Secret","stringData":{"a":` + strconv.Quote(value) + `}}`)}}}
+}
+
+func TestText_RemovesAlteredValues(t *testing.T) {
+	for name, c := range map[string]struct{ value, text, want string }{
+		"quoted lines":      {"user\nhunter2", `"user\nhunter2" is weak`, `"(omitted)" is weak`},
+		"short lines":       {"ab\ncd\n", `"ab\ncd\n" is weak`, `"(omitted)\n" is weak`},
+		"quoted twice":      {"me\nhunter2", `\"me\\nhunter2\"`, `\"me\\n(omitted)\"`},
+		"after a tab":       {"hunter2", `"a\thunter2"`, `"a\t(omitted)"`},
+		"after a byte":      {"hunter2", `"\x00hunter2"`, `"\x00(omitted)"`},
+		"after a character": {"hunter2", `"\u003chunter2\u003e"`, `"\u003c(omitted)\u003e"`},
+		"in a URL":          {"hunter2", "/check?q=a%3Dhunter2", "/check?q=a%3D(omitted)"},
+		"collapsed spaces":  {"open \t sesame", "open sesame is weak", "(omitted) is weak"},
+		"truncated":         {"open sesame", "rejected open ses…; 2 more", "rejected (omitted)…; 2 more"},
+		"truncated early":   {"hunter2", "rejected hu…", "rejected (omitted)…"},
+		"without ellipsis":  {"open sesame", "rejected open ses", "rejected (omitted)"},
+		"other truncation":  {"hunter2", "rejected the auth…", "rejected the auth…"},
+		"other last word":   {"weakling", "the value is weak", "the value is weak"},
+	} {
+		if got := Text(applySecret(c.value), c.text); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestText_RemovesOnlyObjects(t *testing.T) {
+	const (
+		gatekeeper  = `[required-labels] you must provide labels: {"owner"}`
+		podSecurity = `unrestricted capabilities (container "web" must set securityContext.capabilities.drop=["ALL"])`
+	)
+	for text, want := range map[string]string{
+		gatekeeper:                                  gatekeeper,
+		podSecurity:                                 podSecurity,
+		`missing {\"owner\", \"team\"}: [a]`:        `missing {\"owner\", \"team\"}: [a]`,
+		`invalid: ["hunter2"]`:                      `invalid: ["(omitted)"]`,
+		gatekeeper + ` in {"old": "live"}`:          gatekeeper + " in (omitted)",
+		`patch "[{\"value\":\"live\"}]" failed`:     `patch "(omitted)" failed`,
+		"object {\n  \"old\": \"live\"\n} failed":   "object (omitted) failed",
+		`object "{\n  \"old\": \"live\"\n}" failed`: `object "(omitted)" failed`,
+	} {
+		if got := Text(applySecret("hunter2"), text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestText_TruncatesLongText(t *testing.T) {
+	const value = "open sesame"
+	padding := strings.Repeat("x", maxMessageBytes-len(" open ses")) + " "
+	for name, c := range map[string]struct{ text, want string }{
+		"within a value": {padding + value, padding + "(omitted)…"},
+		"within a word":  {padding + "unrelated", padding + "…"},
+		"single word":    {padding[:1] + strings.Repeat("é", maxMessageBytes), "…"},
+		"at the limit":   {padding + "rejected", padding + "rejected"},
+		"long object":    {`{"a":"` + padding + padding + `"} is invalid`, "(omitted) is invalid"},
+	} {
+		if got := Text(applySecret(value), c.text); got != c.want {
+			t.Errorf("%s: got %d bytes that end with %q, want %d", name, len(got), got[max(0, len(got)-20):],
+				len(c.want))
 		}
 	}
 }

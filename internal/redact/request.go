@@ -25,8 +25,8 @@ var secretKeyPattern = regexp.MustCompile(`^[\w.-]{1,253}$`)
 
 // secretRequest describes the Secrets in the manifests or the patch of an operation.
 type secretRequest struct {
-	// values is the set of all Secret values, in each form in which a message is likely to quote them.
-	values map[string]bool
+	// values has all Secret values, in each form in which a message is likely to quote them. It is sorted.
+	values []string
 	// phrases are the texts that must stay intact in a message, because callers classify errors by them.
 	phrases []string
 	// problems describes the malformed values, by path only.
@@ -37,7 +37,7 @@ func inspectRequest(op *linkv1.Operation) *secretRequest {
 	if inner := op.GetRehearsal().GetOperation(); inner != nil {
 		op = inner
 	}
-	r := &secretRequest{values: map[string]bool{}, phrases: []string{
+	r := &secretRequest{phrases: []string{
 		"does not support dry run", "this agent does not support the operation", "denied the request", `" not found`,
 	}}
 	r.addName(op.GetApply().GetNamespace() + op.GetCreate().GetNamespace() + op.GetReplace().GetNamespace() +
@@ -55,6 +55,8 @@ func inspectRequest(op *linkv1.Operation) *secretRequest {
 		r.addManifest(document, len(documents) > 1)
 		r.addEmbeddedSecrets(document)
 	}
+	slices.Sort(r.values)
+	r.values = slices.Compact(r.values)
 	return r
 }
 
@@ -192,16 +194,30 @@ func (r *secretRequest) addValues(value any) {
 	}
 }
 
-// addText adds each line of a text, both verbatim and with the escape sequences of Go and JSON.
+// addText adds a text and each of its lines.
 func (r *secretRequest) addText(text string) {
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); len(line) < minValueBytes {
-			continue
+	text = strings.TrimSpace(text)
+	r.addForms(text)
+	if strings.Contains(text, "\n") {
+		for line := range strings.Lines(text) {
+			r.addForms(strings.TrimSpace(line))
 		}
-		asJSON, _ := json.Marshal(line) // A string can always be encoded.
-		r.values[line] = true
-		for _, quoted := range []string{strconv.Quote(line), string(asJSON)} {
-			r.values[quoted[1:len(quoted)-1]] = true
+	}
+}
+
+// addForms adds a text verbatim, with the escape sequences of Go and JSON, and with single spaces as in a health check.
+func (r *secretRequest) addForms(text string) {
+	if len(text) < minValueBytes {
+		return
+	}
+	asJSON, _ := json.Marshal(text) // A string can always be encoded.
+	asGo := strconv.Quote(text)
+	r.values = append(r.values, text)
+	for _, form := range []string{
+		asGo[1 : len(asGo)-1], string(asJSON[1 : len(asJSON)-1]), strings.Join(strings.Fields(text), " "),
+	} {
+		if form != text && len(form) >= minValueBytes {
+			r.values = append(r.values, form)
 		}
 	}
 }

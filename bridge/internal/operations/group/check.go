@@ -249,10 +249,10 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	status := c.groups.HealthPolicy.For(c.memberName).Assess(live, a.outcome.GetCauses())
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.outcome.GetCauses()) > 0)
-	problem := healthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
-	if problem.Detail != "" {
-		problem.Detail = redact.Text(step.Op, problem.Detail)
+	if mayQuoteSecret && status.Reason != "" {
+		status.Reason = redact.Text(step.Op, status.Reason) // Redact first, because truncation can split a value.
 	}
+	problem := healthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
 	switch status.State {
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&

@@ -147,3 +147,20 @@ func TestRollout_OmitsEmbeddedSecretFromStatusInError(t *testing.T) {
 		}
 	})
 }
+
+func TestRollout_OmitsSecretFromTruncatedStatus(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		// Package readiness truncates the condition to 400 characters, which is within the value.
+		message := strings.Repeat("x", 377) + " " + secretValue + " is too short"
+		w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, _ error) {
+			if op.GetGet() != nil {
+				w.withLock(func() { outcome, output = w.clusters[member].run(op) })
+			}
+			return outcome, strings.Replace(output, `"message":"`+secretValue, `"message":"`+message, 1), nil
+		}
+		manifest := strings.Replace(database(crashingImage), `"args"`,
+			`"kind":"Secret","stringData":{"password":"`+secretValue+`"},"args"`, 1)
+		problem := w.rollOut(t, deploy(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
+		expectText(t, problem, "x (omitted)…")
+	})
+}

@@ -43,8 +43,8 @@ type Problem struct {
 	// Summary is Reason without the parts that are specific to one member, such as pod names. It is set only for the
 	// reasons of health checks, which messages fold.
 	Summary string `json:"summary,omitempty"`
-	// Detail is the unredacted form of Reason, shown only to the caller who supplied the manifests. It may quote a
-	// Secret and is never stored.
+	// Detail is Reason with the cluster's message, shown only to the caller who supplied the manifests. It is never
+	// stored, because redaction cannot recognize every Secret value in that message.
 	Detail string `json:"-"`
 }
 
