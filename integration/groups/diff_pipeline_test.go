@@ -89,6 +89,13 @@ spec:
           containers: [{name: report, image: example.com/report:1, envFrom: [{configMapRef: {name: settings}}]}]
 `
 
+// withoutKind removes the manifests of one kind from a file.
+func withoutKind(file, kind string) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(file, "---\n"), func(document string) bool {
+		return strings.Contains(document, "\nkind: "+kind+"\n")
+	}), "---\n")
+}
+
 // testDiffAfterPipeline compares a file with what the real Clouddriver has made of it.
 func (s *fixture) testDiffAfterPipeline(t *testing.T) {
 	const group = "previews"
@@ -120,17 +127,24 @@ func (s *fixture) testDiffAfterPipeline(t *testing.T) {
 	diff := "diff " + group + " -f -"
 	deploy(pipelineManifests)
 	x.kubectl(t, 1, "", "-n preview scale deployment/web --replicas=3")
-	x.expect(t, pipelineManifests, diff, 0, "No differences in 3 clusters (7 resources).")
-	x.expect(t, pipelineManifests, "diff "+s.accounts[1]+" -f -", 0)
-	_, withoutSettings, _ := strings.Cut(pipelineManifests, "---\n")
-	x.expect(t, withoutSettings, diff, 0)
+	x.expect(t, withoutKind(pipelineManifests, "ReplicaSet"), diff, 0, "No differences in 3 clusters (6 resources).")
+	x.expect(t, withoutKind(pipelineManifests, "ReplicaSet"), "diff "+s.accounts[1]+" -f -", 0)
+	x.expect(t, withoutKind(withoutKind(pipelineManifests, "ReplicaSet"), "ConfigMap"), diff, 0)
 	x.expect(t, "", "group drift "+group, 0)
+
+	// Clouddriver never reuses the version of a ReplicaSet, because it has annotated that version's pod template.
+	x.expect(t, pipelineManifests, diff, 1, "3 clusters: updated [new version]", "6 of 7 resources unchanged")
+	deploy(pipelineManifests)
+	if names := x.kubectl(t, 0, "", "-n preview get replicasets,configmaps -o name"); !strings.Contains(names,
+		"api-v001") || strings.Contains(names, "settings-v001") {
+		t.Errorf("an unchanged deploy must create a version of only the ReplicaSet, but the cluster has:\n%s", names)
+	}
 
 	changed := strings.NewReplacer("2.4.0", "2.4.1", "info", "debug").Replace(pipelineManifests)
 	x.expect(t, changed, diff, 1, "data.level info → debug [new version]", "image 2.4.0 → 2.4.1 [new version]",
-		"settings-v000 → settings-vnext", "!replicas", "!spinnaker", "3 of 7 resources unchanged")
+		"settings-v000 → settings-vnext", "!replicas ", "!spinnaker", "3 of 7 resources unchanged")
 	deploy(changed)
-	x.expect(t, changed, diff, 0)
+	x.expect(t, withoutKind(changed, "ReplicaSet"), diff, 0)
 	x.expect(t, "", "group show "+group, 0, "image 2.4.0 → 2.4.1", "settings-v000 → settings-v001", "!debug")
 	x.expect(t, pipelineManifests, diff, 1, "settings-v001 → settings-v000")
 

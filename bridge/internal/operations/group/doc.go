@@ -53,6 +53,7 @@
 //     state has only templates (desired_template.go). Clouddriver compares versions by template (merge_template.go).
 //   - The runner removes quoted objects and Secret values from the messages of a member (package redact).
 //   - A field's manager alone never excuses drift, because a rollback and other clients use the manager of a deploy.
+//     The only exception is an autoscaler's replicas (isAutoscaled).
 //   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
 //   - With autoRollback, no member is changed before its previous state is stored. A resumed rollout keeps that state.
 //   - A rollback never stops a rollout, and never changes an object that another rollout is changing or has deployed

@@ -9,8 +9,7 @@ import (
 // encodedJSON is a value that is already encoded.
 type encodedJSON []byte
 
-// scratchEncoder encodes values into a buffer that is reused, because a rollout computes several hashes for each
-// member.
+// scratchEncoder encodes values into a buffer that is reused, because a rollout computes many hashes.
 type scratchEncoder struct{ buffer []byte }
 
 var scratchEncoders = sync.Pool{New: func() any { return &scratchEncoder{} }}
