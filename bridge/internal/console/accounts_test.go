@@ -60,8 +60,8 @@ func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
 		{"Account", "edge-00000", "?sort=account"},
 		{"Account", "edge-04999", "?sort=-account"},
 	} {
-		b.do(chromedp.Evaluate[chromedp.Void](`void (window.sorted = 0)`),
-			chromedp.Click(fmt.Sprintf(`//thead//a[text()=%q]`, c.column)))
+		b.do(chromedp.Evaluate[chromedp.Void](`void (window.sorted = 0)`))
+		clickLive(b, fmt.Sprintf(`//thead//a[text()=%q]`, c.column))
 		b.waitFor(fmt.Sprintf(`location.search === %q && window.sorted > 0`, c.address))
 		if got := evaluate[string](b, firstRowExpr); got != c.first {
 			t.Errorf("%s: the first row is %s", c.address, got)
@@ -79,7 +79,7 @@ func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
 	b.waitFor(`document.getElementById("found").innerText.startsWith("7 of 5,000") && document.getElementById("q").value === "agent-96 v1.34"`)
 	b.do(chromedp.SetValue(chromedp.ID("q"), ""), chromedp.SendKeys(chromedp.ID("q"), "x"+kb.Backspace))
 	b.waitFor(`document.getElementById("found").innerText.startsWith("5,000 accounts")`)
-	b.do(chromedp.Click(chromedp.CSS(".more a")))
+	clickLive(b, chromedp.CSS(".more a"))
 	b.waitFor(`document.querySelectorAll("tbody tr").length === 500`)
 }
 
@@ -192,7 +192,8 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	for _, step := range []struct{ link, notice string }{
 		{"Release", "released. Cache rows deleted: 0"}, {"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
-		b.do(chromedp.Click(fmt.Sprintf(`//a[text()=%q]`, step.link)), chromedp.WaitVisible(chromedp.CSS("form.answer")))
+		clickLive(b, fmt.Sprintf(`//a[text()=%q]`, step.link))
+		b.do(chromedp.WaitVisible(chromedp.CSS("form.answer")))
 		b.saveScreenshots("confirm")
 		b.do(chromedp.Click(chromedp.CSS("form.answer button")), chromedp.WaitVisible(chromedp.CSS(".done")))
 		if text := evaluate[string](b, `document.querySelector(".done").innerText`); !strings.Contains(text, step.notice) {
@@ -200,7 +201,8 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 		}
 	}
 	b.open("/console/accounts/edge-harbour")
-	b.do(chromedp.Click(`//a[text()="Remove"]`), chromedp.WaitVisible(chromedp.CSS("form.answer")),
+	clickLive(b, `//a[text()="Remove"]`)
+	b.do(chromedp.WaitVisible(chromedp.CSS("form.answer")),
 		chromedp.Click(chromedp.CSS("form.answer button")), chromedp.WaitVisible(chromedp.CSS(".done")))
 	b.waitFor(`document.querySelector(".done").innerText === "edge-harbour: Account removed. Cache rows deleted: 0." && !document.querySelector("main tbody").innerText.includes("edge-harbour")`)
 }
@@ -223,7 +225,8 @@ func TestOperationsPage_FiltersAndShowsTimeline(t *testing.T) {
 	b.do(chromedp.SetValue(chromedp.CSS("[name=outcome]"), "failed"),
 		chromedp.Evaluate[chromedp.Void](`void document.querySelector("[name=outcome]").dispatchEvent(new Event("input", {bubbles: true}))`))
 	b.waitFor(`document.querySelectorAll("tbody tr").length === 1`)
-	b.do(chromedp.Click(chromedp.CSS("tbody th a")), chromedp.WaitVisible(chromedp.CSS(".way")))
+	clickLive(b, chromedp.CSS("tbody th a"))
+	b.do(chromedp.WaitVisible(chromedp.CSS(".way")))
 	text := evaluate[string](b, "document.body.innerText")
 	for _, want := range []string{"Deployment.apps \"web\" is invalid", "Running on the agent", "47 ms", "01J00005",
 		"Time in the API server: 40 ms"} {
