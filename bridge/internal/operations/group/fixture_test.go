@@ -136,7 +136,7 @@ func (b *fakeBridge) groups() *Groups {
 	return New(Options{
 		Accounts:     b,
 		Runner:       b,
-		Specs:        func() []groupspec.Spec { return b.specs },
+		Specs:        b.currentSpecs,
 		Breaker:      NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
@@ -176,16 +176,26 @@ func (w *fixture) ResetCircuitBreaker(context.Context, string) error {
 	return nil
 }
 
-func (w *fixture) List() ([]call.Account, bool) { return w.accounts, !w.loading }
+// currentSpecs returns a copy, so that a test can change a group while a rollout runs.
+func (w *fixture) currentSpecs() (specs []groupspec.Spec) {
+	w.withLock(func() { specs = slices.Clone(w.specs) })
+	return specs
+}
+
+func (w *fixture) List() (accounts []call.Account, complete bool) {
+	w.withLock(func() { accounts, complete = slices.Clone(w.accounts), !w.loading })
+	return accounts, complete
+}
 
 func (w *fixture) IsComplete() bool { return !w.loading }
 
 func (w *fixture) Find(_ context.Context, name string) (call.Account, bool) {
-	i := slices.IndexFunc(w.accounts, func(a call.Account) bool { return a.Declaration.GetName() == name })
+	accounts, _ := w.List()
+	i := slices.IndexFunc(accounts, func(a call.Account) bool { return a.Declaration.GetName() == name })
 	if i < 0 {
 		return call.Account{}, false
 	}
-	return w.accounts[i], true
+	return accounts[i], true
 }
 
 func (w *fixture) BlockNewAccounts(context.Context, func([]call.Account) error) error { return nil }

@@ -18,6 +18,8 @@ const tagPlaceholder = "((fairlead.values.tag))"
 
 // setValues enables substitution. shop-01 gets the second tag by its label, and other members get the first.
 func (w *fixture) setValues(standard, large string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.accounts[1].Labels = map[string]string{"tier": "large"}
 	w.specs[0].Substitute, w.specs[0].Values = true, groupspec.Values{"tag": standard, "replicas": int64(2)}
 	w.specs[0].Overrides = []groupspec.Override{
