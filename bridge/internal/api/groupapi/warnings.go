@@ -106,8 +106,7 @@ func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 func rollbackFix(s group.RolloutStatus, arguments string) string {
 	show := `run "fairlead group show ` + arguments + `"`
 	if s.Rollback.State == rollback.Incomplete {
-		return fmt.Sprintf(`%s to see what was not restored, then "fairlead group rollback %s %s" to retry`, show,
-			shell.Quote(s.Group), shell.Quote(s.ID))
+		return show + " to see what was not restored; " + s.Rollback.NextStep(group.RollbackCommand(s.Group, s.ID))
 	}
 	return show + " to see why it stopped, then deploy a fix"
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -61,8 +60,13 @@ func (r *journalRecord) outdatedCause(report *rollback.Report) string {
 	case report.HasUndoneRollout():
 		return ""
 	case report != nil && report.State == rollback.Incomplete:
-		return fmt.Sprintf(`its last rollback is incomplete in %s; %s, or finish it with "%s"`,
-			describeUnrestored(report), deploy, command)
+		cause := "its last rollback is incomplete in " +
+			report.NameMembers(func(m rollback.MemberResult) bool { return !m.IsRestored() })
+		if advice := report.MissingStateAdvice(); advice != "" {
+			// Only a deploy through the group updates the desired state.
+			return cause + "; " + advice + " through the group"
+		}
+		return fmt.Sprintf(`%s; %s, or finish it with "%s"`, cause, deploy, command)
 	case report != nil:
 		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", id)
 	case r.isUnfinished():
@@ -76,19 +80,4 @@ func (r *journalRecord) outdatedCause(report *rollback.Report) string {
 			"see docs/groups.md#clusters-that-join-later", id)
 	}
 	return fmt.Sprintf("rollout %s (%s) changed it without a manifest; %s", id, r.row.Verb, deploy)
-}
-
-// describeUnrestored names the first members that a rollback did not restore.
-func describeUnrestored(report *rollback.Report) string {
-	const maxNames = 3
-	var names []string
-	for _, m := range report.Members {
-		if !m.IsRestored() {
-			names = append(names, m.Name)
-		}
-	}
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return strings.Join(names, ", ")
 }

@@ -36,6 +36,7 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 		defer r.mu.Unlock()
 		if err = cmp.Or(err, loadErr); cmp.Or(unavailable, reason) != "" {
 			m.State, m.Reason = rollback.MemberNotRestored, cmp.Or(unavailable, reason)
+			m.LacksPreviousState = true
 			missing = append(missing, rollout.Member{Name: m.Name,
 				Problem: rollout.Problem{Reason: m.Reason, Summary: m.Reason}})
 		}
@@ -50,8 +51,11 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	}
 	if len(missing) > 0 && r.isManual && !r.AllowPartial {
 		slices.SortFunc(missing, func(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) })
-		return r.target.rejectRollback(rollout.SummarizeReasons(missing)[0] +
-			"; add --allow-partial to roll back the other clusters")
+		reason := rollout.SummarizeReasons(missing)[0] + "; " + r.report.MissingStateAdvice()
+		if r.report.HasRestorableMembers() {
+			reason += ", and add --allow-partial to roll back the other clusters"
+		}
+		return r.target.rejectRollback(reason)
 	}
 	return nil
 }

@@ -72,6 +72,8 @@ type MemberResult struct {
 	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
 	// previous state is the change of an earlier failed rollout.
 	HasEarlierFailure bool `json:"earlierFailure,omitempty"`
+	// LacksPreviousState is true if the member cannot be restored because its previous state is not available.
+	LacksPreviousState bool `json:"noPreviousState,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
 	IsFromEarlierRun bool `json:"-"`
 }
@@ -136,23 +138,6 @@ func (r *Report) MarkEarlierResults(earlier *Report) {
 				(o.State == Restored || o.State == Removed) && slices.Contains(before.Objects, o)
 		}
 	}
-}
-
-// hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
-func (r *Report) hasNewerChange() bool {
-	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
-		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.State.IsProblem() })
-		return i >= 0 && m.Objects[i].State == Skipped
-	})
-}
-
-// NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
-func (r *Report) NextStep(command string) string {
-	if r.hasNewerChange() {
-		return `a rollback never overwrites a newer change; either deploy the version that you want, ` +
-			`or undo that change and run "` + command + `"`
-	}
-	return `to retry, run "` + command + `"`
 }
 
 // CountMembers returns the number of members that are in any of the states.

@@ -1,0 +1,24 @@
+package groupapi
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+)
+
+func TestRollbackFix_NamesNextStep(t *testing.T) {
+	for want, lacksState := range map[string]bool{
+		`"fairlead group rollback eu r1 --yes"`: false,
+		"deploy the previous version to eu-1":   true,
+	} {
+		var status group.RolloutStatus
+		status.Group, status.ID = "eu", "r1"
+		status.Rollback = &rollback.Report{State: rollback.Incomplete, Members: []rollback.MemberResult{
+			{Name: "eu-1", State: rollback.MemberNotRestored, LacksPreviousState: lacksState}}}
+		if got := rollbackFix(status, "eu --rollout r1"); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want the suffix %q", got, want)
+		}
+	}
+}

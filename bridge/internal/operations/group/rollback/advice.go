@@ -1,0 +1,65 @@
+package rollback
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file names the next step after an incomplete rollback.
+
+// NextStep returns what a user can do about an incomplete rollback. command is the command that repeats the rollback.
+func (r *Report) NextStep(command string) string {
+	deploy := r.MissingStateAdvice()
+	switch {
+	case deploy == "":
+		return r.retryAdvice(command)
+	case !r.HasRestorableMembers():
+		return deploy
+	}
+	return deploy + "; for the other clusters: " + r.retryAdvice(command+" --allow-partial")
+}
+
+func (r *Report) retryAdvice(command string) string {
+	if r.hasNewerChange() {
+		return `a rollback never overwrites a newer change; either deploy the version that you want, ` +
+			`or undo that change and run "` + command + `"`
+	}
+	return `to retry, run "` + command + `"`
+}
+
+// hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
+func (r *Report) hasNewerChange() bool {
+	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.State.IsProblem() })
+		return i >= 0 && m.Objects[i].State == Skipped
+	})
+}
+
+// MissingStateAdvice returns the next step for the members that lack their previous state, or "" if there are none.
+func (r *Report) MissingStateAdvice() string {
+	if names := r.NameMembers(func(m MemberResult) bool { return m.LacksPreviousState }); names != "" {
+		return "deploy the previous version to " + names
+	}
+	return ""
+}
+
+// HasRestorableMembers reports whether any member has a stored previous state and is not restored yet.
+func (r *Report) HasRestorableMembers() bool {
+	return slices.ContainsFunc(r.Members, func(m MemberResult) bool { return !m.IsRestored() && !m.LacksPreviousState })
+}
+
+// NameMembers names the first members that match, and counts the other matches.
+func (r *Report) NameMembers(matches func(MemberResult) bool) string {
+	const maxNames = 3
+	var names []string
+	for _, m := range r.Members {
+		if matches(m) {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return strings.Join(names, ", ")
+}

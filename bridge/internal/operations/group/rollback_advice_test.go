@@ -1,0 +1,41 @@
+package group
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+func TestRollBack_AdvisesDeployForMissingState(t *testing.T) {
+	const advice = "deploy the previous version to shop-01"
+	for name, isEdited := range map[string]bool{"only problem": false, "with an edited cluster": true} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			second := deploy(applyWeb("2"))
+			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, second)
+			delete(w.previous, store.PreviousState{RolloutID: second.id, Account: "shop-01"}.SecretName())
+			if isEdited {
+				w.kubectl("shop-02", applyWeb("hotfix"))
+			}
+			expectText(t, w.rollBack(t, RollbackOptions{}), advice, "--allow-partial")
+
+			status, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{AllowPartial: true})
+			must.NoError(t, err)
+			drift, err := w.groups().Drift(t.Context(), "shops", nil)
+			must.NoError(t, err)
+			nextStep := status.Rollback.NextStep(RollbackCommand("shops", second.id))
+			for _, got := range []string{nextStep, w.rollBack(t, RollbackOptions{})} {
+				expectText(t, got, advice)
+				if strings.Contains(got, "--allow-partial") != isEdited || strings.Contains(got, "to retry") {
+					t.Errorf("got %q, want another rollback only if it can restore a cluster", got)
+				}
+			}
+			got := strings.Join(drift.Summary(), "\n")
+			if expectText(t, got, advice); strings.Contains(got, "group rollback") {
+				t.Errorf("got %q, want no rollback command", got)
+			}
+		})
+	}
+}
