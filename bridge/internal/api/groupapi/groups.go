@@ -79,6 +79,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	response := &adminv1.SyncGroupResponse{
 		Objects: uint32(result.ObjectCount), Outdated: result.OutdatedKeys, Error: result.Error,
+		OutdatedCauses: result.OutdatedCauses,
 	}
 	for _, s := range result.Accounts {
 		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}

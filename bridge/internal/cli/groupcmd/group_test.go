@@ -25,7 +25,10 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 	outOfSync := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
 		return &adminv1.SyncGroupResponse_Lacking{Object: object, Missing: missing, Problem: problem}
 	}
-	response := &adminv1.SyncGroupResponse{Objects: 3, Outdated: []string{"deployment/n/old"},
+	response := &adminv1.SyncGroupResponse{Objects: 5,
+		Outdated: []string{"service/n/a", "deployment/n/old", "service/n/b"},
+		OutdatedCauses: map[string]string{
+			"service/n/a": "its last rollback is incomplete", "service/n/b": "its last rollback is incomplete"},
 		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
 			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{outOfSync("configmap/n/a", true, ""),
 				outOfSync("deployment/n/b", false, "")}},
@@ -36,7 +39,9 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 	}{
 		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tcreated", "eu-2\tdeployment/n/b\tdifferent\tupdated",
 			"eu-3\tconfigmap/n/a\tunknown\tits agent is away",
-			"1 of 3 clusters already in sync (2 resources).", "deploy them again: deployment/n/old"}},
+			"1 of 3 clusters already in sync (2 resources); skipped 3 outdated resources:\n",
+			"  deployment/n/old: it changed after its last deploy, or no member runs it; deploy the version that you want",
+			"  service/n/a, service/n/b: its last rollback is incomplete\n"}},
 		{dry: true, want: []string{"missing\twould be created"}},
 	} {
 		var out strings.Builder

@@ -1,9 +1,11 @@
 package groupcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,8 +31,8 @@ stops. To follow the progress, run "fairlead group status GROUP --watch" in anot
 
 Outdated resources are skipped. A resource is outdated if it changed after it was last deployed, for
 example because of a patch or a stopped rollout. A resource is also outdated if it no longer runs in
-any member cluster, or if more members run another version. To sync an outdated resource, deploy it
-again.`,
+any member cluster, or if more members run another version. The output names the cause and the next
+step.`,
 		Example: `  fairlead group sync eu-shops --dry-run
   fairlead group sync eu-shops --account shop-eu-18`,
 		Args: cmdutil.RangeArgs(1, 1),
@@ -105,11 +107,26 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 	if hasRows {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "%d of %s already in sync (%s).\n", inSync, output.Pluralize(len(r.GetAccounts()), "cluster"),
+	fmt.Fprintf(w, "%d of %s already in sync (%s)", inSync, output.Pluralize(len(r.GetAccounts()), "cluster"),
 		output.Pluralize(int(r.GetObjects())-len(r.GetOutdated()), "resource"))
-	if outdated := r.GetOutdated(); len(outdated) > 0 {
-		fmt.Fprintln(w, "Skipped outdated resources: they changed after their last deploy, or no member runs them.")
-		fmt.Fprintln(w, "To sync them, deploy them again: "+output.OneLine(formatKeys(outdated...)))
+	if len(r.GetOutdated()) == 0 {
+		fmt.Fprintln(w, ".")
+		return
+	}
+	fmt.Fprintf(w, "; skipped %s:\n", output.Pluralize(len(r.GetOutdated()), "outdated resource"))
+	printOutdatedCauses(w, r)
+}
+
+// printOutdatedCauses prints one line for each cause, with the resources that it applies to.
+func printOutdatedCauses(w io.Writer, r *adminv1.SyncGroupResponse) {
+	const unknownCause = "it changed after its last deploy, or no member runs it; deploy the version that you want"
+	keysByCause := map[string][]string{}
+	for _, key := range r.GetOutdated() {
+		cause := cmp.Or(r.GetOutdatedCauses()[key], unknownCause)
+		keysByCause[cause] = append(keysByCause[cause], key)
+	}
+	for _, cause := range slices.Sorted(maps.Keys(keysByCause)) {
+		fmt.Fprintf(w, "  %s: %s\n", output.OneLine(formatKeys(keysByCause[cause]...)), output.OneLine(cause))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,6 +31,8 @@ type SyncResult struct {
 	ObjectCount int
 	// OutdatedKeys lists the keys of the objects that were skipped because their stored state may be out of date.
 	OutdatedKeys []string
+	// OutdatedCauses has the cause and the next step for each outdated key that a recent rollout explains.
+	OutdatedCauses map[string]string
 	// Error explains why the sync's rollout did not succeed. It is empty on success.
 	Error string
 }
@@ -78,7 +81,12 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	if err != nil {
 		return SyncResult{}, err
 	}
-	res := SyncResult{ObjectCount: len(s.objects) + len(s.outdatedKeys), OutdatedKeys: s.outdatedKeys}
+	if err := g.explainOutdated(ctx, name, s.outdatedCauses); err != nil { // The other objects can still be synced.
+		g.Log.Warn("cannot find out why resources are outdated", "group", name, "error", err)
+	}
+	maps.DeleteFunc(s.outdatedCauses, func(_, cause string) bool { return cause == "" })
+	res := SyncResult{ObjectCount: len(s.objects) + len(s.outdatedKeys), OutdatedKeys: s.outdatedKeys,
+		OutdatedCauses: s.outdatedCauses}
 	for _, member := range req.members {
 		synced, p, err := s.planMember(ctx, member, req.id)
 		if err != nil {
