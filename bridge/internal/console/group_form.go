@@ -28,7 +28,7 @@ type groupFormPage struct {
 // handleGroupForm shows the form. If the query names a group, the form is filled in with its definition.
 func (c *Console) handleGroupForm(req *pageRequest) error {
 	p := groupFormPage{FormValues: groupFormValues(&groupspec.Definition{Waves: groupspec.WavesOfSizes("1", "10%")})}
-	if name := req.URL.Query().Get("name"); name != "" {
+	if name := cmp.Or(req.PathValue("name"), req.URL.Query().Get("name")); name != "" {
 		r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 		if err != nil {
 			return err
@@ -128,6 +128,11 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 	}
 	http.Redirect(req.w, req.Request, pagePath("groups", d.Name), http.StatusSeeOther)
 	return nil
+}
+
+func (c *Console) handleConfirmDeleteGroup(req *pageRequest) error {
+	return c.render(req, http.StatusOK, "group_delete", page{Title: "Delete group " + req.PathValue("name"),
+		ActiveTab: "groups", DisableAutoRefresh: true, Body: req.PathValue("name")})
 }
 
 // handleDeleteGroup deletes a group, which removes it from Spinnaker.

@@ -29,17 +29,11 @@ func (c *Console) handleGroups(req *pageRequest) error {
 		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), canEditGroups(req)}})
 }
 
-// groupPage is the template data for a group, including the result of a sync or its preview.
+// groupPage is the template data for a group.
 type groupPage struct {
 	*adminv1.Group
 
 	Members []groupMember
-	// SyncResult is the result of the sync or its preview, or nil if neither ran. SyncApplied is true after a sync and
-	// false after a preview.
-	SyncResult  *adminv1.SyncGroupResponse
-	SyncApplied bool
-	// OutOfSyncAccountCount is the number of accounts in SyncResult that were out of sync.
-	OutOfSyncAccountCount int
 	// CanEdit is true if the user is allowed to sync and edit groups. Groups that are defined in the bridge
 	// configuration cannot be edited in any case.
 	CanEdit bool
@@ -53,30 +47,7 @@ type groupMember struct {
 	LastRolloutStatus string
 }
 
-func (c *Console) handleGroup(req *pageRequest) error { return c.renderGroup(req, nil, false) }
-
-// handlePreviewSync shows what a sync would change, and handleSync runs the sync.
-func (c *Console) handlePreviewSync(req *pageRequest) error { return c.syncGroup(req, true) }
-func (c *Console) handleSync(req *pageRequest) error        { return c.syncGroup(req, false) }
-
-func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
-	ctx := req.Context()
-	if !dryRun {
-		// Detach the sync from the HTTP request, because a sync can outlast the timeout of a browser or proxy. The new
-		// context is canceled when the user's token is no longer valid.
-		var cancel func()
-		ctx, cancel = c.backend.RequestContext(req.WithContext(context.WithoutCancel(ctx)), req.user)
-		defer cancel()
-	}
-	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: req.PathValue("name"),
-		DryRun: dryRun}))
-	if err != nil {
-		return err
-	}
-	return c.renderGroup(req, r.Msg, !dryRun)
-}
-
-func (c *Console) renderGroup(req *pageRequest, sync *adminv1.SyncGroupResponse, synced bool) error {
+func (c *Console) handleGroup(req *pageRequest) error {
 	r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 	if err != nil {
 		return err
@@ -85,20 +56,14 @@ func (c *Console) renderGroup(req *pageRequest, sync *adminv1.SyncGroupResponse,
 		if g.GetName() != req.PathValue("name") {
 			continue
 		}
-		p := groupPage{Group: g, SyncResult: sync, SyncApplied: synced, CanEdit: canEditGroups(req)}
+		p := groupPage{Group: g, CanEdit: canEditGroups(req)}
 		members := c.lastRolloutMembers(req.Context(), g)
 		for i, wave := range g.GetWaves() {
 			for _, account := range wave.GetAccounts() {
 				p.Members = append(p.Members, groupMember{account, i + 1, memberStatus(members, account)})
 			}
 		}
-		for _, a := range sync.GetAccounts() {
-			if len(a.GetLacked()) > 0 {
-				p.OutOfSyncAccountCount++
-			}
-		}
-		return c.render(req, http.StatusOK, "group", page{Title: g.GetName(), ActiveTab: "groups", Body: p,
-			DisableAutoRefresh: sync != nil})
+		return c.render(req, http.StatusOK, "group", page{Title: g.GetName(), ActiveTab: "groups", Body: p})
 	}
 	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", req.PathValue("name")))
 }
