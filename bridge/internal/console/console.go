@@ -13,9 +13,7 @@ package console
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"embed"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"html/template"
@@ -63,8 +61,7 @@ type Console struct {
 	backend       admin.ConsoleBackend
 	api           adminv1connect.AdminServiceClient
 	pageTemplates map[string]*template.Template
-	// assetsHash is a hash of the static files. It is part of their URLs, so browsers reload them after an upgrade.
-	assetsHash string
+	assets        assets
 	// cachedAccounts is the most recent list of all accounts.
 	cachedAccounts atomic.Pointer[accountsSnapshot]
 }
@@ -72,12 +69,7 @@ type Console struct {
 // New returns a Console that uses backend for authentication and API calls.
 func New(opts Options, backend admin.ConsoleBackend) *Console {
 	c := &Console{opts: opts, backend: backend, api: backend.API(), pageTemplates: map[string]*template.Template{}}
-	sum := sha256.New()
-	for _, name := range []string{"console.css", "console.js"} {
-		content, _ := embeddedFiles.ReadFile("static/" + name) // Embedded files are always readable.
-		sum.Write(content)
-	}
-	c.assetsHash = hex.EncodeToString(sum.Sum(nil)[:6])
+	c.assets = newAssets(embeddedFiles)
 	names, _ := fs.Glob(embeddedFiles, "templates/*.html")
 	for _, name := range names {
 		name = strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
@@ -180,13 +172,6 @@ func (f *drainingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *Console) handleStatic(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Query().Get("v") == c.assetsHash {
-		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
-	}
-	http.ServeFileFS(w, r, embeddedFiles, "static/"+r.PathValue("file"))
-}
-
 // pageRequest is a request from a logged-in user. Its context carries the user's identity.
 type pageRequest struct {
 	*http.Request
@@ -243,7 +228,7 @@ type page struct {
 }
 
 // AssetsHash returns the hash of the static files. The layout template calls AssetsHash, BridgeName and BridgeVersion.
-func (p page) AssetsHash() string    { return p.Console.assetsHash }
+func (p page) AssetsHash() string    { return p.Console.assets.hash }
 func (p page) BridgeName() string    { return p.Console.opts.BridgeName }
 func (p page) BridgeVersion() string { return p.Console.opts.Version }
 
