@@ -220,6 +220,8 @@ type page struct {
 	Title, ActiveTab string
 	Console          *Console
 	User             identity.Identity
+	// Breadcrumbs are the pages above this one. If a handler sets none, render derives them from ActiveTab and the URL.
+	Breadcrumbs []breadcrumb
 	// SuccessMessage is the success message of the action that just finished.
 	SuccessMessage string
 	// DisableAutoRefresh disables the automatic refresh of the page.
@@ -235,6 +237,9 @@ func (p page) BridgeVersion() string { return p.Console.opts.Version }
 // render writes a page. It buffers the output, so a template error never produces a partial response.
 func (c *Console) render(req *pageRequest, status int, name string, p page) error {
 	p.Console, p.User = c, req.user
+	if p.Breadcrumbs == nil {
+		p.Breadcrumbs = breadcrumbs(req.user, p.ActiveTab, req.URL)
+	}
 	var text bytes.Buffer
 	if err := c.pageTemplates[name].Execute(&text, p); err != nil {
 		return fmt.Errorf("failed to render page %s: %w", name, err)

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
-	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/humantime"
 )
 
@@ -35,8 +34,7 @@ var templateFuncs = template.FuncMap{
 	"took":    operationDuration,
 	"outcome": displayOutcome,
 	"shares":  barSegments,
-	"tabs":    navTabs,
-	"slice3":  func(a, b, c string) []string { return []string{a, b, c} },
+	"tabs":    navSections,
 
 	"auditAction": auditActionLabel,
 	"connection":  accounthealth.ConnectionStatus,
@@ -50,22 +48,10 @@ var templateFuncs = template.FuncMap{
 	"podStatus":   podStatus,
 	"podTone":     podColor,
 	"problem":     problemSummary,
+	"shortName":   shortUserName,
 	"source":      sourceLabel,
 	"verb":        verbLabel,
 	"user":        userLabel,
-}
-
-// navTab is an entry in the navigation bar. Its Path is relative to the console's PathPrefix.
-type navTab struct{ Path, Name string }
-
-// navTabs returns the tabs that are available to a user.
-func navTabs(user identity.Identity) []navTab {
-	list := []navTab{{"accounts", "Accounts"}, {"applications", "Applications"}, {"groups", "Groups"},
-		{"operations", "Operations"}}
-	if canAddAccounts(user) {
-		list = append(list, navTab{"join", "Add a cluster"})
-	}
-	return list
 }
 
 // formatTime returns an HTML time element, which console.js displays in the user's time zone. Without JavaScript, the

@@ -231,7 +231,7 @@
   }
 
   document.addEventListener("keydown", (event) => {
-    const search = document.querySelector("input[type=search]");
+    const search = document.querySelector("main input[type=search]") || document.querySelector("input[type=search]");
     if (event.key === "/" && search && !event.target.matches("input, textarea, select")) {
       event.preventDefault();
       search.focus();
