@@ -45,6 +45,7 @@ type adminHandlers struct {
 	*operationsapi.FreezeHandler
 	*operationsapi.ReceiptsHandler
 	*groupapi.GroupsHandler
+	*groupapi.ProblemsHandler
 }
 
 var _ adminv1connect.AdminServiceHandler = adminHandlers{}
@@ -85,6 +86,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		AuthorizeGroup:     groups.AuthorizeFreeze,
 	}
 	handlers := adminHandlers{
+		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
 		Auditor:       audit,
 		StatusHandler: b.newStatusAPI(),
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,

@@ -56,7 +56,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		*adminv1.ListAgentsRequest, *adminv1.DiagnoseRequest, *adminv1.ListDynamicAccountsRequest,
 		*adminv1.PlanMigrationRequest, *adminv1.ListWavesRequest, *adminv1.GetActivityRequest,
 		*adminv1.ListApplicationsRequest, *adminv1.GetApplicationRequest, *adminv1.ListFreezesRequest,
-		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest,
+		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest, *adminv1.ListGroupProblemsRequest,
 		*adminv1.ListGroupsRequest, *adminv1.ListGroupValuesRequest, *adminv1.ListRolloutsRequest:
 		return nil
 	case *adminv1.RemoveAccountRequest:
@@ -164,6 +164,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		return &AccessDecision{
 			Action:             "dynamic.put",
 			Target:             strings.Join(list, ","),
+			Detail:             markDryRun("", m.GetDryRun()),
 			Allowed:            caller.CanGrant(list),
 			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
@@ -171,7 +172,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		return &AccessDecision{
 			Action:             "dynamic.change",
 			Target:             strings.Join(m.GetNames(), ","),
-			Detail:             m.GetChange(),
+			Detail:             markDryRun(m.GetChange(), m.GetDryRun()),
 			Allowed:            caller.CanGrant(m.GetNames()),
 			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
@@ -224,6 +225,14 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		return account("account.execute", m.GetAccount())
 	}
 	return &AccessDecision{Action: procedure, Allowed: caller.IsOperator(), RequiredPermission: OperatorRequiredMessage}
+}
+
+// markDryRun returns the detail of an audit log entry, with a marker if the request is a dry run.
+func markDryRun(detail string, isDryRun bool) string {
+	if isDryRun {
+		return strings.TrimSpace(detail + " dryRun=true")
+	}
+	return detail
 }
 
 // authzInterceptor authorizes requests and records changes in the audit log.

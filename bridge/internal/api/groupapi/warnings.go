@@ -38,21 +38,10 @@ type Warning struct{ Text, Fix string }
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
 // first. The number of queries does not depend on the number of groups.
 func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	halted, err := history.HaltedRollouts(ctx, warningTTL, maxHaltedRollouts)
-	if err != nil || len(halted) == 0 {
-		return nil, err
-	}
-	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].StartedAt)
+	halted, err := findUnresolvedRollouts(ctx, groups, history, warningTTL)
 	if err != nil {
 		return nil, err
 	}
-	exists := map[string]bool{}
-	for _, spec := range groups.Specs() {
-		exists[spec.Name] = true
-	}
-	halted = slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
-		return !exists[r.Group]
-	})
 	for _, r := range halted[:min(len(halted), maxWarnings)] {
 		list, err := groups.Rollouts(ctx, r.Group, r.ID, 1)
 		if err != nil && !errors.Is(err, group.ErrNoGroup) {
@@ -68,6 +57,27 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 		warnings = append(warnings, overflowWarning(halted[maxWarnings:]))
 	}
 	return warnings, nil
+}
+
+// findUnresolvedRollouts returns the rollouts of existing groups that halted within window, and that no later rollout
+// has resolved.
+func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history History,
+	window time.Duration) ([]store.RolloutSummary, error) {
+	halted, err := history.HaltedRollouts(ctx, window, maxHaltedRollouts)
+	if err != nil || len(halted) == 0 {
+		return nil, err
+	}
+	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].StartedAt)
+	if err != nil {
+		return nil, err
+	}
+	exists := map[string]bool{}
+	for _, spec := range groups.Specs() {
+		exists[spec.Name] = true
+	}
+	return slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
+		return !exists[r.Group]
+	}), nil
 }
 
 func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {

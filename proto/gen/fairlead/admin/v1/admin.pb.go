@@ -7187,6 +7187,321 @@ func (x *ListGroupsResponse) GetStopped() string {
 	return ""
 }
 
+type ListGroupProblemsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// List only the rollouts that changed this account or failed in it, and no groups. Empty for all accounts.
+	Account       string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListGroupProblemsRequest) Reset() {
+	*x = ListGroupProblemsRequest{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListGroupProblemsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListGroupProblemsRequest) ProtoMessage() {}
+
+func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListGroupProblemsRequest.ProtoReflect.Descriptor instead.
+func (*ListGroupProblemsRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *ListGroupProblemsRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+type ListGroupProblemsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the circuit breaker has stopped all groups. Empty if it has not.
+	CircuitBreaker string          `protobuf:"bytes,1,opt,name=circuit_breaker,json=circuitBreaker,proto3" json:"circuit_breaker,omitempty"`
+	Groups         []*GroupProblem `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// The stopped, interrupted and paused rollouts and the incomplete rollbacks of the last seven days, newest first. A
+	// later successful rollout of the same workload removes an entry. A complete rollback removes it after a day.
+	Rollouts []*RolloutProblem `protobuf:"bytes,3,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// Older rollouts may also need attention, because only the newest 50 candidates are checked.
+	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListGroupProblemsResponse) Reset() {
+	*x = ListGroupProblemsResponse{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListGroupProblemsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListGroupProblemsResponse) ProtoMessage() {}
+
+func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListGroupProblemsResponse.ProtoReflect.Descriptor instead.
+func (*ListGroupProblemsResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *ListGroupProblemsResponse) GetCircuitBreaker() string {
+	if x != nil {
+		return x.CircuitBreaker
+	}
+	return ""
+}
+
+func (x *ListGroupProblemsResponse) GetGroups() []*GroupProblem {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *ListGroupProblemsResponse) GetRollouts() []*RolloutProblem {
+	if x != nil {
+		return x.Rollouts
+	}
+	return nil
+}
+
+func (x *ListGroupProblemsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// GroupProblem is the reason why a group rejects every rollout.
+type GroupProblem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupProblem) Reset() {
+	*x = GroupProblem{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupProblem) ProtoMessage() {}
+
+func (x *GroupProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupProblem.ProtoReflect.Descriptor instead.
+func (*GroupProblem) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *GroupProblem) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupProblem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// RolloutProblem is a rollout that needs attention. Fields that Rollout also has mean the same.
+type RolloutProblem struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Group     string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Verb      string                 `protobuf:"bytes,3,opt,name=verb,proto3" json:"verb,omitempty"`
+	Target    string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	User      string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	Execution string                 `protobuf:"bytes,6,opt,name=execution,proto3" json:"execution,omitempty"`
+	Updated   *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=updated,proto3" json:"updated,omitempty"`
+	// One of stopped, interrupted, paused, rolled_back or rollback_incomplete.
+	State  string `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
+	Reason string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The first member that failed, or the requested account if it failed, and the reason. Empty if no member failed.
+	FailedAccount string `protobuf:"bytes,10,opt,name=failed_account,json=failedAccount,proto3" json:"failed_account,omitempty"`
+	Failure       string `protobuf:"bytes,11,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The summary of the rollout's rollback, if any.
+	Rollback string `protobuf:"bytes,12,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// What to do next.
+	Fix           string `protobuf:"bytes,13,opt,name=fix,proto3" json:"fix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutProblem) Reset() {
+	*x = RolloutProblem{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutProblem) ProtoMessage() {}
+
+func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutProblem.ProtoReflect.Descriptor instead.
+func (*RolloutProblem) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *RolloutProblem) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetExecution() string {
+	if x != nil {
+		return x.Execution
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetUpdated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Updated
+	}
+	return nil
+}
+
+func (x *RolloutProblem) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetFailedAccount() string {
+	if x != nil {
+		return x.FailedAccount
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetRollback() string {
+	if x != nil {
+		return x.Rollback
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
 type ListGroupValuesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -7196,7 +7511,7 @@ type ListGroupValuesRequest struct {
 
 func (x *ListGroupValuesRequest) Reset() {
 	*x = ListGroupValuesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7208,7 +7523,7 @@ func (x *ListGroupValuesRequest) String() string {
 func (*ListGroupValuesRequest) ProtoMessage() {}
 
 func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7221,7 +7536,7 @@ func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListGroupValuesRequest) GetGroup() string {
@@ -7245,7 +7560,7 @@ type ListGroupValuesResponse struct {
 
 func (x *ListGroupValuesResponse) Reset() {
 	*x = ListGroupValuesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7572,7 @@ func (x *ListGroupValuesResponse) String() string {
 func (*ListGroupValuesResponse) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7585,7 @@ func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListGroupValuesResponse) GetSubstitute() bool {
@@ -7305,7 +7620,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7317,7 +7632,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7330,7 +7645,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -7352,7 +7667,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7364,7 +7679,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7377,7 +7692,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SetGroupResponse) GetWaveProblem() string {
@@ -7403,7 +7718,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7415,7 +7730,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7428,7 +7743,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -7446,7 +7761,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7458,7 +7773,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7471,7 +7786,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 type SyncGroupRequest struct {
@@ -7487,7 +7802,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +7814,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +7827,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -7553,7 +7868,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7565,7 +7880,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7578,7 +7893,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -7629,7 +7944,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7641,7 +7956,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7654,7 +7969,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -7687,7 +8002,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7699,7 +8014,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7712,7 +8027,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -7765,7 +8080,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7777,7 +8092,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7790,7 +8105,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Rollout) GetId() string {
@@ -7922,7 +8237,7 @@ type Diff struct {
 
 func (x *Diff) Reset() {
 	*x = Diff{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7934,7 +8249,7 @@ func (x *Diff) String() string {
 func (*Diff) ProtoMessage() {}
 
 func (x *Diff) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7947,7 +8262,7 @@ func (x *Diff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff.ProtoReflect.Descriptor instead.
 func (*Diff) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Diff) GetAccountCount() uint32 {
@@ -8013,7 +8328,7 @@ type DiffManifestsRequest struct {
 
 func (x *DiffManifestsRequest) Reset() {
 	*x = DiffManifestsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8025,7 +8340,7 @@ func (x *DiffManifestsRequest) String() string {
 func (*DiffManifestsRequest) ProtoMessage() {}
 
 func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8038,7 +8353,7 @@ func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
 func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DiffManifestsRequest) GetAccount() string {
@@ -8071,7 +8386,7 @@ type DiffManifestsResponse struct {
 
 func (x *DiffManifestsResponse) Reset() {
 	*x = DiffManifestsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8083,7 +8398,7 @@ func (x *DiffManifestsResponse) String() string {
 func (*DiffManifestsResponse) ProtoMessage() {}
 
 func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8096,7 +8411,7 @@ func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
 func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DiffManifestsResponse) GetDiff() *Diff {
@@ -8117,7 +8432,7 @@ type GetGroupDriftRequest struct {
 
 func (x *GetGroupDriftRequest) Reset() {
 	*x = GetGroupDriftRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8129,7 +8444,7 @@ func (x *GetGroupDriftRequest) String() string {
 func (*GetGroupDriftRequest) ProtoMessage() {}
 
 func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8142,7 +8457,7 @@ func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetGroupDriftRequest) GetGroup() string {
@@ -8168,7 +8483,7 @@ type GetGroupDriftResponse struct {
 
 func (x *GetGroupDriftResponse) Reset() {
 	*x = GetGroupDriftResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8180,7 +8495,7 @@ func (x *GetGroupDriftResponse) String() string {
 func (*GetGroupDriftResponse) ProtoMessage() {}
 
 func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8193,7 +8508,7 @@ func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetGroupDriftResponse) GetDiff() *Diff {
@@ -8214,7 +8529,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8226,7 +8541,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8239,7 +8554,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -8272,7 +8587,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8284,7 +8599,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8297,7 +8612,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -8329,7 +8644,7 @@ type RollBackRolloutRequest struct {
 
 func (x *RollBackRolloutRequest) Reset() {
 	*x = RollBackRolloutRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8341,7 +8656,7 @@ func (x *RollBackRolloutRequest) String() string {
 func (*RollBackRolloutRequest) ProtoMessage() {}
 
 func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8354,7 +8669,7 @@ func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RollBackRolloutRequest) GetGroup() string {
@@ -8395,7 +8710,7 @@ type RollBackRolloutResponse struct {
 
 func (x *RollBackRolloutResponse) Reset() {
 	*x = RollBackRolloutResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8407,7 +8722,7 @@ func (x *RollBackRolloutResponse) String() string {
 func (*RollBackRolloutResponse) ProtoMessage() {}
 
 func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8420,7 +8735,7 @@ func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RollBackRolloutResponse) GetRollout() *Rollout {
@@ -8454,7 +8769,7 @@ type Rollback struct {
 
 func (x *Rollback) Reset() {
 	*x = Rollback{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8466,7 +8781,7 @@ func (x *Rollback) String() string {
 func (*Rollback) ProtoMessage() {}
 
 func (x *Rollback) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8479,7 +8794,7 @@ func (x *Rollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
 func (*Rollback) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Rollback) GetState() string {
@@ -8532,7 +8847,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8859,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8872,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
 }
 
 type ReleaseGroupsResponse struct {
@@ -8568,7 +8883,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8580,7 +8895,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8593,7 +8908,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
 }
 
 type Group struct {
@@ -8619,7 +8934,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8946,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8959,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Group) GetName() string {
@@ -8717,7 +9032,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8729,7 +9044,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8790,7 +9105,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8802,7 +9117,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8815,7 +9130,7 @@ func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse_Value.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse_Value) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112, 0}
 }
 
 func (x *ListGroupValuesResponse_Value) GetName() string {
@@ -8864,7 +9179,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +9191,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +9204,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 1}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -8920,7 +9235,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8932,7 +9247,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8945,7 +9260,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 2}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -8984,7 +9299,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8996,7 +9311,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9009,7 +9324,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -9055,7 +9370,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9067,7 +9382,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9080,7 +9395,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -9125,7 +9440,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9137,7 +9452,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9150,7 +9465,7 @@ func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
 func (*Diff_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122, 0}
 }
 
 func (x *Diff_Resource) GetKind() string {
@@ -9202,7 +9517,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9214,7 +9529,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9227,7 +9542,7 @@ func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
 func (*Diff_Variant) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122, 1}
 }
 
 func (x *Diff_Variant) GetAction() string {
@@ -9303,7 +9618,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9315,7 +9630,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9328,7 +9643,7 @@ func (x *Diff_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
 func (*Diff_Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122, 2}
 }
 
 func (x *Diff_Change) GetPath() string {
@@ -9403,7 +9718,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9415,7 +9730,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9428,7 +9743,7 @@ func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
 func (*Rollback_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131, 0}
 }
 
 func (x *Rollback_Member) GetAccount() string {
@@ -9483,7 +9798,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9495,7 +9810,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9508,7 +9823,7 @@ func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
 func (*Rollback_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131, 1}
 }
 
 func (x *Rollback_Resource) GetKind() string {
@@ -9572,7 +9887,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9584,7 +9899,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9597,7 +9912,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -9662,7 +9977,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9674,7 +9989,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9687,7 +10002,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -10266,7 +10581,32 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x11ListGroupsRequest\"`\n" +
 	"\x12ListGroupsResponse\x120\n" +
 	"\x06groups\x18\x01 \x03(\v2\x18.fairlead.admin.v1.GroupR\x06groups\x12\x18\n" +
-	"\astopped\x18\x02 \x01(\tR\astopped\".\n" +
+	"\astopped\x18\x02 \x01(\tR\astopped\"4\n" +
+	"\x18ListGroupProblemsRequest\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\"\xda\x01\n" +
+	"\x19ListGroupProblemsResponse\x12'\n" +
+	"\x0fcircuit_breaker\x18\x01 \x01(\tR\x0ecircuitBreaker\x127\n" +
+	"\x06groups\x18\x02 \x03(\v2\x1f.fairlead.admin.v1.GroupProblemR\x06groups\x12=\n" +
+	"\brollouts\x18\x03 \x03(\v2!.fairlead.admin.v1.RolloutProblemR\brollouts\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"<\n" +
+	"\fGroupProblem\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe7\x02\n" +
+	"\x0eRolloutProblem\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
+	"\x04verb\x18\x03 \x01(\tR\x04verb\x12\x16\n" +
+	"\x06target\x18\x04 \x01(\tR\x06target\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1c\n" +
+	"\texecution\x18\x06 \x01(\tR\texecution\x124\n" +
+	"\aupdated\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x14\n" +
+	"\x05state\x18\b \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\t \x01(\tR\x06reason\x12%\n" +
+	"\x0efailed_account\x18\n" +
+	" \x01(\tR\rfailedAccount\x12\x18\n" +
+	"\afailure\x18\v \x01(\tR\afailure\x12\x1a\n" +
+	"\brollback\x18\f \x01(\tR\brollback\x12\x10\n" +
+	"\x03fix\x18\r \x01(\tR\x03fix\".\n" +
 	"\x16ListGroupValuesRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x9a\x02\n" +
 	"\x17ListGroupValuesResponse\x12\x1e\n" +
@@ -10452,7 +10792,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04Wave\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\x12\x17\n" +
 	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12%\n" +
-	"\x0emax_concurrent\x18\x03 \x01(\rR\rmaxConcurrent2\x89'\n" +
+	"\x0emax_concurrent\x18\x03 \x01(\rR\rmaxConcurrent2\xf9'\n" +
 	"\fAdminService\x12V\n" +
 	"\tGetStatus\x12#.fairlead.admin.v1.GetStatusRequest\x1a$.fairlead.admin.v1.GetStatusResponse\x12_\n" +
 	"\fListAccounts\x12&.fairlead.admin.v1.ListAccountsRequest\x1a'.fairlead.admin.v1.ListAccountsResponse\x12Y\n" +
@@ -10498,7 +10838,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\fListReceipts\x12&.fairlead.admin.v1.ListReceiptsRequest\x1a'.fairlead.admin.v1.ListReceiptsResponse\x12b\n" +
 	"\rGetReceiptKey\x12'.fairlead.admin.v1.GetReceiptKeyRequest\x1a(.fairlead.admin.v1.GetReceiptKeyResponse\x12Y\n" +
 	"\n" +
-	"ListGroups\x12$.fairlead.admin.v1.ListGroupsRequest\x1a%.fairlead.admin.v1.ListGroupsResponse\x12h\n" +
+	"ListGroups\x12$.fairlead.admin.v1.ListGroupsRequest\x1a%.fairlead.admin.v1.ListGroupsResponse\x12n\n" +
+	"\x11ListGroupProblems\x12+.fairlead.admin.v1.ListGroupProblemsRequest\x1a,.fairlead.admin.v1.ListGroupProblemsResponse\x12h\n" +
 	"\x0fListGroupValues\x12).fairlead.admin.v1.ListGroupValuesRequest\x1a*.fairlead.admin.v1.ListGroupValuesResponse\x12b\n" +
 	"\rReleaseGroups\x12'.fairlead.admin.v1.ReleaseGroupsRequest\x1a(.fairlead.admin.v1.ReleaseGroupsResponse\x12S\n" +
 	"\bSetGroup\x12\".fairlead.admin.v1.SetGroupRequest\x1a#.fairlead.admin.v1.SetGroupResponse\x12\\\n" +
@@ -10523,7 +10864,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 157)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*GetStatusRequest)(nil),               // 1: fairlead.admin.v1.GetStatusRequest
@@ -10633,109 +10974,113 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(*GetReceiptKeyResponse)(nil),          // 105: fairlead.admin.v1.GetReceiptKeyResponse
 	(*ListGroupsRequest)(nil),              // 106: fairlead.admin.v1.ListGroupsRequest
 	(*ListGroupsResponse)(nil),             // 107: fairlead.admin.v1.ListGroupsResponse
-	(*ListGroupValuesRequest)(nil),         // 108: fairlead.admin.v1.ListGroupValuesRequest
-	(*ListGroupValuesResponse)(nil),        // 109: fairlead.admin.v1.ListGroupValuesResponse
-	(*SetGroupRequest)(nil),                // 110: fairlead.admin.v1.SetGroupRequest
-	(*SetGroupResponse)(nil),               // 111: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 112: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 113: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 114: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 115: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 116: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 117: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 118: fairlead.admin.v1.Rollout
-	(*Diff)(nil),                           // 119: fairlead.admin.v1.Diff
-	(*DiffManifestsRequest)(nil),           // 120: fairlead.admin.v1.DiffManifestsRequest
-	(*DiffManifestsResponse)(nil),          // 121: fairlead.admin.v1.DiffManifestsResponse
-	(*GetGroupDriftRequest)(nil),           // 122: fairlead.admin.v1.GetGroupDriftRequest
-	(*GetGroupDriftResponse)(nil),          // 123: fairlead.admin.v1.GetGroupDriftResponse
-	(*AbortRolloutsRequest)(nil),           // 124: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 125: fairlead.admin.v1.AbortRolloutsResponse
-	(*RollBackRolloutRequest)(nil),         // 126: fairlead.admin.v1.RollBackRolloutRequest
-	(*RollBackRolloutResponse)(nil),        // 127: fairlead.admin.v1.RollBackRolloutResponse
-	(*Rollback)(nil),                       // 128: fairlead.admin.v1.Rollback
-	(*ReleaseGroupsRequest)(nil),           // 129: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 130: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 131: fairlead.admin.v1.Group
-	nil,                                    // 132: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 133: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 134: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 135: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 136: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 137: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 138: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 139: fairlead.admin.v1.ListGroupValuesResponse.Value
-	nil,                                    // 140: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	(*SyncGroupResponse_Account)(nil),      // 141: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 142: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 143: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 144: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 145: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 146: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 147: fairlead.admin.v1.Diff.Change
-	nil,                                    // 148: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 149: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 150: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 151: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 152: fairlead.admin.v1.Group.Wave
-	nil,                                    // 153: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 154: google.protobuf.Timestamp
+	(*ListGroupProblemsRequest)(nil),       // 108: fairlead.admin.v1.ListGroupProblemsRequest
+	(*ListGroupProblemsResponse)(nil),      // 109: fairlead.admin.v1.ListGroupProblemsResponse
+	(*GroupProblem)(nil),                   // 110: fairlead.admin.v1.GroupProblem
+	(*RolloutProblem)(nil),                 // 111: fairlead.admin.v1.RolloutProblem
+	(*ListGroupValuesRequest)(nil),         // 112: fairlead.admin.v1.ListGroupValuesRequest
+	(*ListGroupValuesResponse)(nil),        // 113: fairlead.admin.v1.ListGroupValuesResponse
+	(*SetGroupRequest)(nil),                // 114: fairlead.admin.v1.SetGroupRequest
+	(*SetGroupResponse)(nil),               // 115: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 116: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 117: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 118: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 119: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 120: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 121: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 122: fairlead.admin.v1.Rollout
+	(*Diff)(nil),                           // 123: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 124: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 125: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 126: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 127: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 128: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 129: fairlead.admin.v1.AbortRolloutsResponse
+	(*RollBackRolloutRequest)(nil),         // 130: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 131: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 132: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 133: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 134: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 135: fairlead.admin.v1.Group
+	nil,                                    // 136: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 137: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 138: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 139: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 140: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 141: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 142: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 143: fairlead.admin.v1.ListGroupValuesResponse.Value
+	nil,                                    // 144: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	(*SyncGroupResponse_Account)(nil),      // 145: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 146: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 147: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 148: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 149: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 150: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 151: fairlead.admin.v1.Diff.Change
+	nil,                                    // 152: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 153: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 154: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 155: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 156: fairlead.admin.v1.Group.Wave
+	nil,                                    // 157: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 158: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	154, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	158, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	4,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	3,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	154, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	154, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	158, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	158, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	7,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	154, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	158, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	10,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	154, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	154, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	158, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	158, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	14,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
 	97,  // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	132, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	154, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	136, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	158, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	11,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	10,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	14,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	154, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	158, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	14,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	154, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	158, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	19,  // 20: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	32,  // 21: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
 	11,  // 22: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	37,  // 23: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	154, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	154, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	154, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	158, // 24: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	158, // 25: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	158, // 26: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
 	44,  // 27: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	154, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	158, // 28: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
 	49,  // 29: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	133, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	154, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	137, // 30: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	158, // 31: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
 	52,  // 32: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	154, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	154, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	154, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	154, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	154, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	158, // 33: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	158, // 34: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	158, // 35: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	158, // 36: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	158, // 37: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
 	55,  // 38: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	154, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	134, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	158, // 39: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	138, // 40: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
 	63,  // 41: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
 	62,  // 42: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	154, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	135, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	136, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	154, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	154, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	158, // 43: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	139, // 44: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	140, // 45: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	158, // 46: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	158, // 47: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
 	66,  // 48: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	63,  // 49: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
 	66,  // 50: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	72,  // 51: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	137, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	138, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	141, // 52: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	142, // 53: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
 	71,  // 54: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
 	75,  // 55: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
 	14,  // 56: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
@@ -10744,153 +11089,158 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	79,  // 59: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	79,  // 60: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	84,  // 61: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	154, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	158, // 62: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
 	85,  // 63: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	154, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	158, // 64: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
 	88,  // 65: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	154, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	158, // 66: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
 	91,  // 67: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
 	94,  // 68: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	154, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	154, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	158, // 69: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	158, // 70: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
 	97,  // 71: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	154, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	154, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	154, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	131, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	139, // 76: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	141, // 77: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	140, // 78: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	118, // 79: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	154, // 80: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	154, // 81: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	143, // 82: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	144, // 83: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	119, // 84: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	128, // 85: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	145, // 86: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	146, // 87: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	119, // 88: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	119, // 89: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	148, // 90: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	118, // 91: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	149, // 92: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	152, // 93: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	154, // 94: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	151, // 95: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	0,   // 96: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	142, // 97: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	144, // 98: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	146, // 99: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	147, // 100: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	150, // 101: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	154, // 102: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	153, // 103: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	1,   // 104: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	8,   // 105: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	12,  // 106: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	5,   // 107: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	24,  // 108: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	26,  // 109: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	22,  // 110: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	28,  // 111: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	30,  // 112: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	33,  // 113: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	35,  // 114: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	38,  // 115: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	40,  // 116: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	42,  // 117: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	45,  // 118: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	47,  // 119: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	50,  // 120: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	53,  // 121: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	60,  // 122: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	64,  // 123: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	67,  // 124: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	73,  // 125: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	77,  // 126: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	80,  // 127: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	82,  // 128: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	69,  // 129: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	56,  // 130: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	58,  // 131: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	15,  // 132: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	17,  // 133: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	20,  // 134: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	86,  // 135: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	89,  // 136: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	92,  // 137: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	95,  // 138: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	98,  // 139: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	100, // 140: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	102, // 141: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	104, // 142: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	106, // 143: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	108, // 144: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	129, // 145: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	110, // 146: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	112, // 147: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	114, // 148: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	120, // 149: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	122, // 150: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	116, // 151: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	124, // 152: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	126, // 153: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	2,   // 154: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	9,   // 155: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	13,  // 156: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	6,   // 157: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	25,  // 158: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	27,  // 159: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	23,  // 160: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	29,  // 161: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	31,  // 162: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	34,  // 163: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	36,  // 164: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	39,  // 165: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	41,  // 166: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	43,  // 167: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	46,  // 168: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	48,  // 169: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	51,  // 170: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	54,  // 171: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	61,  // 172: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	65,  // 173: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	68,  // 174: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	74,  // 175: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	78,  // 176: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	81,  // 177: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	83,  // 178: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	70,  // 179: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	57,  // 180: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	59,  // 181: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	16,  // 182: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	18,  // 183: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	21,  // 184: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	87,  // 185: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	90,  // 186: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	93,  // 187: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	96,  // 188: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	99,  // 189: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	101, // 190: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	103, // 191: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	105, // 192: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	107, // 193: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	109, // 194: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	130, // 195: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	111, // 196: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	113, // 197: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	115, // 198: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	121, // 199: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	123, // 200: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	117, // 201: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	125, // 202: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	127, // 203: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
-	154, // [154:204] is the sub-list for method output_type
-	104, // [104:154] is the sub-list for method input_type
-	104, // [104:104] is the sub-list for extension type_name
-	104, // [104:104] is the sub-list for extension extendee
-	0,   // [0:104] is the sub-list for field type_name
+	158, // 72: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	158, // 73: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	158, // 74: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	135, // 75: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	110, // 76: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
+	111, // 77: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
+	158, // 78: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	143, // 79: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	145, // 80: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	144, // 81: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	122, // 82: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	158, // 83: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	158, // 84: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	147, // 85: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	148, // 86: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	123, // 87: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	132, // 88: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	149, // 89: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	150, // 90: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	123, // 91: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	123, // 92: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	152, // 93: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	122, // 94: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	153, // 95: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	156, // 96: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	158, // 97: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	155, // 98: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	0,   // 99: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	146, // 100: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	148, // 101: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	150, // 102: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	151, // 103: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	154, // 104: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	158, // 105: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	157, // 106: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	1,   // 107: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	8,   // 108: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	12,  // 109: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	5,   // 110: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	24,  // 111: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	26,  // 112: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	22,  // 113: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	28,  // 114: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	30,  // 115: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	33,  // 116: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	35,  // 117: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	38,  // 118: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	40,  // 119: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	42,  // 120: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	45,  // 121: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	47,  // 122: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	50,  // 123: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	53,  // 124: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	60,  // 125: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	64,  // 126: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	67,  // 127: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	73,  // 128: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	77,  // 129: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	80,  // 130: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	82,  // 131: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	69,  // 132: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	56,  // 133: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	58,  // 134: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	15,  // 135: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	17,  // 136: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	20,  // 137: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	86,  // 138: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	89,  // 139: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	92,  // 140: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	95,  // 141: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	98,  // 142: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	100, // 143: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	102, // 144: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	104, // 145: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	106, // 146: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	108, // 147: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	112, // 148: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	133, // 149: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	114, // 150: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	116, // 151: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	118, // 152: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	124, // 153: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	126, // 154: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	120, // 155: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	128, // 156: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	130, // 157: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	2,   // 158: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	9,   // 159: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	13,  // 160: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	6,   // 161: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	25,  // 162: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	27,  // 163: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	23,  // 164: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	29,  // 165: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	31,  // 166: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	34,  // 167: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	36,  // 168: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	39,  // 169: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	41,  // 170: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	43,  // 171: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	46,  // 172: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	48,  // 173: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	51,  // 174: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	54,  // 175: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	61,  // 176: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	65,  // 177: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	68,  // 178: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	74,  // 179: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	78,  // 180: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	81,  // 181: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	83,  // 182: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	70,  // 183: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	57,  // 184: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	59,  // 185: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	16,  // 186: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	18,  // 187: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	21,  // 188: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	87,  // 189: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	90,  // 190: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	93,  // 191: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	96,  // 192: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	99,  // 193: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	101, // 194: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	103, // 195: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	105, // 196: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	107, // 197: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	109, // 198: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	113, // 199: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	134, // 200: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	115, // 201: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	117, // 202: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	119, // 203: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	125, // 204: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	127, // 205: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	121, // 206: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	129, // 207: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	131, // 208: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	158, // [158:209] is the sub-list for method output_type
+	107, // [107:158] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -10909,7 +11259,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   153,
+			NumMessages:   157,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

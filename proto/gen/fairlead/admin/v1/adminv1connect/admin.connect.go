@@ -145,6 +145,9 @@ const (
 	AdminServiceGetReceiptKeyProcedure = "/fairlead.admin.v1.AdminService/GetReceiptKey"
 	// AdminServiceListGroupsProcedure is the fully-qualified name of the AdminService's ListGroups RPC.
 	AdminServiceListGroupsProcedure = "/fairlead.admin.v1.AdminService/ListGroups"
+	// AdminServiceListGroupProblemsProcedure is the fully-qualified name of the AdminService's
+	// ListGroupProblems RPC.
+	AdminServiceListGroupProblemsProcedure = "/fairlead.admin.v1.AdminService/ListGroupProblems"
 	// AdminServiceListGroupValuesProcedure is the fully-qualified name of the AdminService's
 	// ListGroupValues RPC.
 	AdminServiceListGroupValuesProcedure = "/fairlead.admin.v1.AdminService/ListGroupValues"
@@ -275,6 +278,8 @@ type AdminServiceClient interface {
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
 	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
+	// ListGroupProblems lists the groups that reject rollouts, and the rollouts that need attention.
+	ListGroupProblems(context.Context, *connect.Request[v1.ListGroupProblemsRequest]) (*connect.Response[v1.ListGroupProblemsResponse], error)
 	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
 	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
@@ -556,6 +561,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("ListGroups")),
 			connect.WithClientOptions(opts...),
 		),
+		listGroupProblems: connect.NewClient[v1.ListGroupProblemsRequest, v1.ListGroupProblemsResponse](
+			httpClient,
+			baseURL+AdminServiceListGroupProblemsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListGroupProblems")),
+			connect.WithClientOptions(opts...),
+		),
 		listGroupValues: connect.NewClient[v1.ListGroupValuesRequest, v1.ListGroupValuesResponse](
 			httpClient,
 			baseURL+AdminServiceListGroupValuesProcedure,
@@ -661,6 +672,7 @@ type adminServiceClient struct {
 	listReceipts           *connect.Client[v1.ListReceiptsRequest, v1.ListReceiptsResponse]
 	getReceiptKey          *connect.Client[v1.GetReceiptKeyRequest, v1.GetReceiptKeyResponse]
 	listGroups             *connect.Client[v1.ListGroupsRequest, v1.ListGroupsResponse]
+	listGroupProblems      *connect.Client[v1.ListGroupProblemsRequest, v1.ListGroupProblemsResponse]
 	listGroupValues        *connect.Client[v1.ListGroupValuesRequest, v1.ListGroupValuesResponse]
 	releaseGroups          *connect.Client[v1.ReleaseGroupsRequest, v1.ReleaseGroupsResponse]
 	setGroup               *connect.Client[v1.SetGroupRequest, v1.SetGroupResponse]
@@ -873,6 +885,11 @@ func (c *adminServiceClient) ListGroups(ctx context.Context, req *connect.Reques
 	return c.listGroups.CallUnary(ctx, req)
 }
 
+// ListGroupProblems calls fairlead.admin.v1.AdminService.ListGroupProblems.
+func (c *adminServiceClient) ListGroupProblems(ctx context.Context, req *connect.Request[v1.ListGroupProblemsRequest]) (*connect.Response[v1.ListGroupProblemsResponse], error) {
+	return c.listGroupProblems.CallUnary(ctx, req)
+}
+
 // ListGroupValues calls fairlead.admin.v1.AdminService.ListGroupValues.
 func (c *adminServiceClient) ListGroupValues(ctx context.Context, req *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error) {
 	return c.listGroupValues.CallUnary(ctx, req)
@@ -1023,6 +1040,8 @@ type AdminServiceHandler interface {
 	GetReceiptKey(context.Context, *connect.Request[v1.GetReceiptKeyRequest]) (*connect.Response[v1.GetReceiptKeyResponse], error)
 	// ListGroups lists groups, which are accounts that deploy to many member accounts (accounts.groups).
 	ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error)
+	// ListGroupProblems lists the groups that reject rollouts, and the rollouts that need attention.
+	ListGroupProblems(context.Context, *connect.Request[v1.ListGroupProblemsRequest]) (*connect.Response[v1.ListGroupProblemsResponse], error)
 	// ListGroupValues lists the values that the members of a group get for the placeholders in manifests.
 	ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error)
 	// ReleaseGroups resets the circuit breaker that stops all groups when changes fail in too many accounts
@@ -1300,6 +1319,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("ListGroups")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListGroupProblemsHandler := connect.NewUnaryHandler(
+		AdminServiceListGroupProblemsProcedure,
+		svc.ListGroupProblems,
+		connect.WithSchema(adminServiceMethods.ByName("ListGroupProblems")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceListGroupValuesHandler := connect.NewUnaryHandler(
 		AdminServiceListGroupValuesProcedure,
 		svc.ListGroupValues,
@@ -1442,6 +1467,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceGetReceiptKeyHandler.ServeHTTP(w, r)
 		case AdminServiceListGroupsProcedure:
 			adminServiceListGroupsHandler.ServeHTTP(w, r)
+		case AdminServiceListGroupProblemsProcedure:
+			adminServiceListGroupProblemsHandler.ServeHTTP(w, r)
 		case AdminServiceListGroupValuesProcedure:
 			adminServiceListGroupValuesHandler.ServeHTTP(w, r)
 		case AdminServiceReleaseGroupsProcedure:
@@ -1629,6 +1656,10 @@ func (UnimplementedAdminServiceHandler) GetReceiptKey(context.Context, *connect.
 
 func (UnimplementedAdminServiceHandler) ListGroups(context.Context, *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListGroups is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListGroupProblems(context.Context, *connect.Request[v1.ListGroupProblemsRequest]) (*connect.Response[v1.ListGroupProblemsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListGroupProblems is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ListGroupValues(context.Context, *connect.Request[v1.ListGroupValuesRequest]) (*connect.Response[v1.ListGroupValuesResponse], error) {

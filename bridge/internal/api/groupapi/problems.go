@@ -1,0 +1,136 @@
+package groupapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const (
+	// problemTTL is how long an unresolved rollout is listed. The journal keeps rollouts for as long.
+	problemTTL = 7 * 24 * time.Hour
+	// maxProblemRollouts limits the rollouts that one request decodes.
+	maxProblemRollouts = 50
+	// problemCacheTTL is how long a result with more than maxWarnings rollouts is reused. Every open console page
+	// polls, and a rollout of a large group is expensive to decode.
+	problemCacheTTL = 10 * time.Second
+	// problemQueryTimeout limits the queries of one request.
+	problemQueryTimeout = 10 * time.Second
+)
+
+// ProblemsHandler serves the groups and rollouts that need attention.
+type ProblemsHandler struct {
+	Groups  *group.Groups
+	Breaker *group.CircuitBreaker
+	History History
+	cached  atomic.Pointer[unresolvedSnapshot]
+}
+
+// unresolvedSnapshot holds the decoded rollouts that no later rollout has resolved.
+type unresolvedSnapshot struct {
+	readAt      time.Time
+	rollouts    []group.RolloutStatus
+	isTruncated bool
+}
+
+// ListGroupProblems returns the groups that reject rollouts, and the rollouts that need attention.
+func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Request[adminv1.ListGroupProblemsRequest],
+) (*connect.Response[adminv1.ListGroupProblemsResponse], error) {
+	snapshot, err := h.readUnresolved(ctx)
+	if err != nil {
+		return nil, respond.Unavailable(err)
+	}
+	response := &adminv1.ListGroupProblemsResponse{
+		CircuitBreaker: h.Breaker.OpenReason(), Truncated: snapshot.isTruncated,
+	}
+	for _, status := range snapshot.rollouts {
+		if problem := rolloutProblem(status, r.Msg.GetAccount(), time.Now()); problem != nil {
+			response.Rollouts = append(response.Rollouts, problem)
+		}
+	}
+	if r.Msg.GetAccount() == "" {
+		for _, s := range h.Groups.States() {
+			if reason := cmp.Or(s.HiddenReason, s.WaveProblem); reason != "" {
+				response.Groups = append(response.Groups, &adminv1.GroupProblem{Group: s.Name, Reason: reason})
+			}
+		}
+	}
+	return connect.NewResponse(response), nil
+}
+
+func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot, error) {
+	if last := h.cached.Load(); last != nil && time.Since(last.readAt) < problemCacheTTL {
+		return last, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
+	defer cancel()
+	halted, err := findUnresolvedRollouts(ctx, h.Groups, h.History, problemTTL)
+	if err != nil {
+		return nil, err
+	}
+	snapshot := &unresolvedSnapshot{readAt: time.Now(), isTruncated: len(halted) > maxProblemRollouts}
+	for _, r := range halted[:min(len(halted), maxProblemRollouts)] {
+		list, err := h.Groups.Rollouts(ctx, r.Group, r.ID, 1)
+		if err != nil && !errors.Is(err, group.ErrNoGroup) {
+			return nil, err
+		}
+		for _, status := range list {
+			// A rollout and its incomplete rollback are two rows with the same status.
+			if !slices.ContainsFunc(snapshot.rollouts, func(s group.RolloutStatus) bool { return s.ID == status.ID }) {
+				snapshot.rollouts = append(snapshot.rollouts, status)
+			}
+		}
+	}
+	if len(halted) > maxWarnings {
+		h.cached.Store(snapshot)
+	} else {
+		h.cached.Store(nil)
+	}
+	return snapshot, nil
+}
+
+// rolloutProblem describes a rollout that needs attention. It returns nil if the rollout needs none, or if account is
+// set and the rollout neither changed that account nor failed in it.
+func rolloutProblem(s group.RolloutStatus, account string, now time.Time) *adminv1.RolloutProblem {
+	warning, found := rolloutWarning(s)
+	isAffected := func(m rollout.Member) bool { return m.Name == account && (m.Changed || m.Phase == rollout.Failed) }
+	if !found || account != "" && !slices.ContainsFunc(s.Members, isAffected) {
+		return nil
+	}
+	problem := &adminv1.RolloutProblem{
+		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
+		Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason, Fix: warning.Fix,
+	}
+	if s.Rollback != nil {
+		problem.Rollback = s.Rollback.Summary()
+	}
+	switch {
+	case s.State == string(rollout.Running):
+		problem.State = "paused"
+	case s.Rollback == nil:
+	case s.Rollback.State == rollback.Incomplete:
+		problem.State = "rollback_incomplete"
+	case s.Rollback.State == rollback.Complete && now.Sub(s.UpdatedAt) > warningTTL:
+		return nil
+	case s.Rollback.State == rollback.Complete:
+		problem.State = "rolled_back"
+	}
+	for _, m := range s.Members {
+		if m.Phase == rollout.Failed && (problem.GetFailedAccount() == "" || m.Name == account) {
+			problem.FailedAccount, problem.Failure = m.Name, m.Reason
+		}
+	}
+	return problem
+}

@@ -1,0 +1,41 @@
+package groupapi
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+)
+
+func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
+	now := time.Now()
+	complete, incomplete := &rollback.Report{State: rollback.Complete}, &rollback.Report{State: rollback.Incomplete}
+	for _, c := range []struct {
+		name, state, reason, account string
+		rollback                     *rollback.Report
+		age                          time.Duration
+		want                         string
+	}{
+		{name: "stopped three days ago", state: "stopped", age: 72 * time.Hour, want: "stopped"},
+		{name: "interrupted", state: "interrupted", want: "interrupted"},
+		{name: "paused", state: "running", reason: "paused: Orca does not poll", want: "paused"},
+		{name: "running", state: "running"},
+		{name: "complete", state: "complete"},
+		{name: "rolled back", state: "stopped", rollback: complete, want: "rolled_back"},
+		{name: "rolled back two days ago", state: "stopped", rollback: complete, age: 48 * time.Hour},
+		{name: "incomplete rollback", state: "complete", rollback: incomplete, age: 48 * time.Hour,
+			want: "rollback_incomplete"},
+		{name: "changed account", state: "stopped", account: "changed", want: "stopped"},
+		{name: "failed account", state: "stopped", account: "failed", want: "stopped"},
+		{name: "pending account", state: "stopped", account: "pending"},
+	} {
+		status := group.RolloutStatus{State: c.state, Reason: c.reason, Rollback: c.rollback, UpdatedAt: now.Add(-c.age),
+			Members: []rollout.Member{{Name: "changed", Phase: rollout.Healthy, Changed: true},
+				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}
+		if got := rolloutProblem(status, c.account, now).GetState(); got != c.want {
+			t.Errorf("%s: state = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
