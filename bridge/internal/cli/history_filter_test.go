@@ -20,7 +20,7 @@ import (
 
 func TestHistory_FiltersByExecutionApplicationAndGroup(t *testing.T) {
 	const twoDays = 48 * time.Hour
-	_, d := useBridge(t, "test")
+	b, d := useBridge(t, "test")
 	must.NoError(t, d.Open(t).PutOperations(t.Context(), []store.Operation{
 		{ID: "op-wanted", Mutation: true, Age: twoDays, Execution: "01X:deploy:1", Application: "shop", Group: "prod"},
 		{ID: "op-other", Mutation: true, Execution: "01XY:deploy:1", Application: "blog"},
@@ -47,6 +47,8 @@ func TestHistory_FiltersByExecutionApplicationAndGroup(t *testing.T) {
 			t.Errorf("fairlead %s: exit code %d, want no receipts:\n%s", command, code, out)
 		}
 	}
+	b.Post("/fairlead.admin.v1.AdminService/SetGroup", `{"definition":"{\"name\":\"prod\",\"accounts\":[\"*\"]}"}`)
+	expectOutput(t, "operations --account prod", 0, `"prod" is a group; use --group`)
 }
 
 // fakeUnfilteredHistory ignores the filters that release 0.2.0 does not have.

@@ -86,11 +86,11 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	if failing := accounthealth.FailingKinds(a); len(failing) > 0 {
 		output.PrintRow(w, "KINDS FAILING", strings.Join(failing, ", "))
 	}
-	output.PrintRow(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
 	if len(r.GetFindings()) == 0 {
 		output.PrintRow(w, "PROBLEMS", "none")
 	}
 	if o.IsWide() {
+		output.PrintRow(w, "EPOCH", fmt.Sprint(a.GetEpoch()))
 		var declared map[string]any
 		if json.Unmarshal([]byte(r.GetDeclaration()), &declared) == nil {
 			compact, _ := json.Marshal(declared) // A decoded JSON value always encodes.

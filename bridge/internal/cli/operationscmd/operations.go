@@ -168,8 +168,12 @@ func (n agentNamesByInstance) nameForOperation(op *adminv1.Operation) string {
 	return "instance " + instance + " (no longer connected)"
 }
 
-func printEmptyResultHint(w io.Writer, request *adminv1.ListOperationsRequest) {
+func printEmptyResultHint(c *cobra.Command, o *cmdutil.Options, request *adminv1.ListOperationsRequest) {
+	w := c.ErrOrStderr()
 	fmt.Fprintln(w, "No operations found.")
+	if name := request.GetAccount(); name != "" && o.TryGetGroup(c.Context(), name) != nil {
+		fmt.Fprintf(w, "%q is a group; use --group instead of --account.\n", name)
+	}
 	if request.GetExecution() != "" {
 		fmt.Fprintln(w, "--execution needs the full execution ID, exactly as it appears in Deck's URL. "+
 			"A stage that was rejected for its annotations has no operations.")
@@ -194,7 +198,7 @@ func listOperations(o *cmdutil.Options, c *cobra.Command, request *adminv1.ListO
 	ids := output.Names(response.GetOperations(), (*adminv1.Operation).GetId)
 	return o.PrintList(c.OutOrStdout(), response, ids, func(w io.Writer) {
 		if len(ids) == 0 {
-			printEmptyResultHint(c.ErrOrStderr(), request)
+			printEmptyResultHint(c, o, request)
 		}
 		var agents agentNamesByInstance
 		if o.IsWide() {
