@@ -91,7 +91,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		StatusHandler: b.newStatusAPI(),
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
-		ApplicationsHandler: &viewsapi.ApplicationsHandler{Cache: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
+		ApplicationsHandler: b.newViewsAPI(),
 		AccountsHandler: &accountsapi.AccountsHandler{
 			BridgeName:          b.cfg.Name,
 			AgentsAddress:       b.trustManager.AgentsAddress(),

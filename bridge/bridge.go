@@ -4,6 +4,7 @@
 //
 //	store       the database
 //	cache       writes Clouddriver's tables
+//	inventory   an index of the cached pods and workloads
 //	identity    the certificate authority and enrollment tokens
 //	directory   connected bridges and agents, and the accounts that they serve
 //	accounts    the account registry
@@ -40,6 +41,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/bridge/internal/inventory"
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
@@ -62,6 +64,7 @@ type Bridge struct {
 	keyring         *identity.Keyring
 	store           *store.Store
 	cache           *cache.Writer
+	inventoryIndex  *inventory.Index
 	accountRegistry *accounts.Registry
 	// directory tracks the connected bridges and agents.
 	directory        *directory.Directory
@@ -129,6 +132,7 @@ func (b *Bridge) build() (err error) {
 	b.pluginCallTracker = plugin.NewCallTracker()
 	b.directory = b.newDirectory()
 	b.cache = b.newCache()
+	b.inventoryIndex = b.newInventoryIndex()
 	b.accountRegistry = b.newRegistry()
 	b.dynamicAccounts = b.newDynamicAccountService()
 	b.rejectionTracker = rejected.New(b.store, b.cfg.Name, b.log)

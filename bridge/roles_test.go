@@ -22,6 +22,7 @@ import (
 var readOnlyMethods = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "ListOperations",
 	"ListOperationsModes", "GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
+	"ListApplicationHealth", "GetApplicationVersions", "SearchResources", "GetResource",
 	"ListReceipts", "GetReceiptKey", "ListRollouts", "ListGroupValues"}
 
 func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {

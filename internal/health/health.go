@@ -52,6 +52,12 @@ func HasRule(apiVersion, kind string) bool {
 func Check(object map[string]any) Status {
 	apiVersion, _ := object["apiVersion"].(string)
 	kind, _ := object["kind"].(string)
+	return CheckEncoded(apiVersion, kind, func(into any) error { return decodeObject(object, into) })
+}
+
+// CheckEncoded is like Check, for callers that have the object as JSON. decode must unmarshal the object into its
+// argument.
+func CheckEncoded(apiVersion, kind string, decode func(into any) error) Status {
 	if apiVersion == "" || kind == "" {
 		return progressingStatus("resource has no apiVersion or kind")
 	}
@@ -59,8 +65,8 @@ func Check(object map[string]any) Status {
 	if rule == nil {
 		return healthyStatus()
 	}
-	w, err := decodeWorkload(object)
-	switch {
+	w := &workload{}
+	switch err := decode(w); {
 	case err != nil:
 		return progressingStatus("cannot decode %s: %v", kind, err)
 	case w.Metadata.DeletionTimestamp != "":

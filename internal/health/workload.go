@@ -78,9 +78,9 @@ type containerStatus struct {
 	} `json:"state"`
 }
 
-// decodeWorkload converts an object to a workload by encoding it as JSON and decoding the result. That round trip
+// decodeObject converts an object to a workload by encoding it as JSON and decoding the result. That round trip
 // accepts every Go number type and rejects fields of a wrong type.
-func decodeWorkload(object map[string]any) (*workload, error) {
+func decodeObject(object map[string]any, into any) error {
 	// Omit the large fields that no check reads. They would take most of the time.
 	object = maps.Clone(object)
 	for parent, field := range map[string]string{"metadata": "annotations", "spec": "template"} {
@@ -92,10 +92,9 @@ func decodeWorkload(object map[string]any) (*workload, error) {
 	}
 	data, err := json.Marshal(object)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	w := &workload{}
-	return w, json.Unmarshal(data, w)
+	return json.Unmarshal(data, into)
 }
 
 // generationObserved reports whether the status describes the current spec.

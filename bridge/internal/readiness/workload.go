@@ -32,7 +32,7 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	if a.State == health.Healthy || isBeingDeleted(object) || isStale(object, mapField(object, "status")) {
 		return a
 	}
-	limit, origin := p.failAfter(object)
+	limit, origin := p.failAfter(annotations(object)[FailAfterAnnotation])
 	// Clouddriver reports a Pod in a crash loop as stable, which would end the stage before the limit is reached.
 	a.OverridesClouddriver = limit > 0 && typeOf(object).kind == "Pod"
 	if len(causes) == 0 {
@@ -49,7 +49,7 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	default:
 		a.State, a.OverridesClouddriver = health.Failed, true
 		causes = []*linkv1.Cause{oldest}
-		suffix = fmt.Sprintf("; not resolved within %s (%s)", formatDuration(limit), origin)
+		suffix = describeExpiry(limit, origin)
 	}
 	a.Reason = prefix + describeCauses(causes, true) + suffix
 	a.Summary = prefix + describeCauses(causes, false) + suffix
@@ -57,9 +57,24 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	return a
 }
 
-// failAfter returns the limit that applies to an object, and the name of the annotation or setting that defines it.
-func (p Policy) failAfter(object map[string]any) (limit time.Duration, origin string) {
-	if limit, err := parseFailAfter(annotations(object)[FailAfterAnnotation]); err == nil {
+// CheckFailAfter reports whether a cause of the given age fails a workload. annotation is the value of the workload's
+// FailAfterAnnotation, or "". suffix is the text to append to the reason.
+func (p Policy) CheckFailAfter(annotation string, age time.Duration) (suffix string, expired bool) {
+	limit, origin := p.failAfter(annotation)
+	if limit <= 0 || age < limit {
+		return "", false
+	}
+	return describeExpiry(limit, origin), true
+}
+
+func describeExpiry(limit time.Duration, origin string) string {
+	return fmt.Sprintf("; not resolved within %s (%s)", formatDuration(limit), origin)
+}
+
+// failAfter returns the limit for an object with the given FailAfterAnnotation, and the name of the annotation or
+// setting that defines the limit.
+func (p Policy) failAfter(annotation any) (limit time.Duration, origin string) {
+	if limit, err := parseFailAfter(annotation); err == nil {
 		return limit, "annotation " + FailAfterAnnotation
 	}
 	return p.FailAfter, "bridge setting " + cmp.Or(p.FailAfterSettingName, "health.failAfter")

@@ -56,6 +56,8 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		*adminv1.ListAgentsRequest, *adminv1.DiagnoseRequest, *adminv1.ListDynamicAccountsRequest,
 		*adminv1.PlanMigrationRequest, *adminv1.ListWavesRequest, *adminv1.GetActivityRequest,
 		*adminv1.ListApplicationsRequest, *adminv1.GetApplicationRequest, *adminv1.ListFreezesRequest,
+		*adminv1.ListApplicationHealthRequest, *adminv1.GetApplicationVersionsRequest,
+		*adminv1.SearchResourcesRequest, *adminv1.GetResourceRequest,
 		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest, *adminv1.ListGroupProblemsRequest,
 		*adminv1.ListGroupsRequest, *adminv1.ListGroupValuesRequest, *adminv1.ListRolloutsRequest:
 		return nil

@@ -1,8 +1,9 @@
 // Package viewsapi serves the admin API procedures that show applications as they are in Clouddriver's tables, and
 // therefore in Spinnaker.
 //
-// Like Clouddriver, it starts at an application's row and follows the links. It never queries a cluster, so an account
-// with a disconnected agent shows its last known state.
+// ListApplications and GetApplication start at an application's row and follow the links, as Clouddriver does. The
+// fleet-wide procedures use package inventory. None of them queries a cluster, so an account with a disconnected agent
+// shows its last known state.
 package viewsapi
 
 import (
@@ -19,6 +20,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/inventory"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -56,6 +59,10 @@ type ApplicationsHandler struct {
 	Cache CacheReader
 	// TableNamespace is Clouddriver's sql.table-namespace.
 	TableNamespace string
+	Index          *inventory.Index
+	// Staleness returns which of an account's rows may be outdated.
+	Staleness func(account string) inventory.Staleness
+	Policy    readiness.PolicyFunc
 }
 
 func (v *ApplicationsHandler) tableName(t cats.Type, links bool) string {
@@ -78,13 +85,8 @@ func (v *ApplicationsHandler) ListApplications(ctx context.Context,
 			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maxPageSize))
 	}
 	limit := cmp.Or(int(m.GetLimit()), defaultPageSize)
-	filter := store.LogicalIDFilter{
-		Table:     v.tableName(cats.Applications, false),
-		Prefix:    applicationID(""),
-		Substring: m.GetContains(),
-		Account:   m.GetAccount(),
-		Limit:     limit + 1,
-	}
+	filter := v.applicationFilter()
+	filter.Substring, filter.Account, filter.Limit = m.GetContains(), m.GetAccount(), limit+1
 	if m.GetAfter() != "" {
 		filter.AfterID = applicationID(m.GetAfter())
 	}
@@ -141,7 +143,7 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 	if r.Msg.GetName() == "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: must not be empty"))
 	}
-	response := &adminv1.GetApplicationResponse{}
+	response, read := &adminv1.GetApplicationResponse{}, summaries{}
 	members := map[cats.Type][]string{cats.Applications: {applicationID(r.Msg.GetName())}}
 	for _, kind := range listedKinds {
 		prefix := "kubernetes.v2:infrastructure:" + string(kind) + ":"
@@ -173,9 +175,11 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 		for _, row := range rows {
 			if o := decodeResource(row); o != nil {
 				response.Objects = append(response.Objects, o)
+				read.add(ctx, o, row)
 			}
 		}
 	}
+	read.setHealth(v.newAssessor(), response.Objects)
 	kindOrder := func(o *adminv1.CachedObject) int { return slices.Index(listedKinds, cats.Type(o.GetKind())) }
 	slices.SortFunc(response.Objects, func(a, b *adminv1.CachedObject) int {
 		return cmp.Or(strings.Compare(a.GetAccount(), b.GetAccount()), kindOrder(a)-kindOrder(b),

@@ -128,6 +128,18 @@ const (
 	// AdminServiceGetApplicationProcedure is the fully-qualified name of the AdminService's
 	// GetApplication RPC.
 	AdminServiceGetApplicationProcedure = "/fairlead.admin.v1.AdminService/GetApplication"
+	// AdminServiceListApplicationHealthProcedure is the fully-qualified name of the AdminService's
+	// ListApplicationHealth RPC.
+	AdminServiceListApplicationHealthProcedure = "/fairlead.admin.v1.AdminService/ListApplicationHealth"
+	// AdminServiceGetApplicationVersionsProcedure is the fully-qualified name of the AdminService's
+	// GetApplicationVersions RPC.
+	AdminServiceGetApplicationVersionsProcedure = "/fairlead.admin.v1.AdminService/GetApplicationVersions"
+	// AdminServiceSearchResourcesProcedure is the fully-qualified name of the AdminService's
+	// SearchResources RPC.
+	AdminServiceSearchResourcesProcedure = "/fairlead.admin.v1.AdminService/SearchResources"
+	// AdminServiceGetResourceProcedure is the fully-qualified name of the AdminService's GetResource
+	// RPC.
+	AdminServiceGetResourceProcedure = "/fairlead.admin.v1.AdminService/GetResource"
 	// AdminServiceListFreezesProcedure is the fully-qualified name of the AdminService's ListFreezes
 	// RPC.
 	AdminServiceListFreezesProcedure = "/fairlead.admin.v1.AdminService/ListFreezes"
@@ -263,6 +275,15 @@ type AdminServiceClient interface {
 	ListApplications(context.Context, *connect.Request[v1.ListApplicationsRequest]) (*connect.Response[v1.ListApplicationsResponse], error)
 	// GetApplication returns an application's cached resources in all accounts.
 	GetApplication(context.Context, *connect.Request[v1.GetApplicationRequest]) (*connect.Response[v1.GetApplicationResponse], error)
+	// ListApplicationHealth lists and counts applications by health, the least healthy first. Like the next three
+	// procedures, it covers only an account manager's own accounts, and can return a partial result (InventoryStatus).
+	ListApplicationHealth(context.Context, *connect.Request[v1.ListApplicationHealthRequest]) (*connect.Response[v1.ListApplicationHealthResponse], error)
+	// GetApplicationVersions groups an application's accounts by image version and health, outliers first.
+	GetApplicationVersions(context.Context, *connect.Request[v1.GetApplicationVersionsRequest]) (*connect.Response[v1.GetApplicationVersionsResponse], error)
+	// SearchResources finds workloads, pods, namespaces and images in all accounts by substring.
+	SearchResources(context.Context, *connect.Request[v1.SearchResourcesRequest]) (*connect.Response[v1.SearchResourcesResponse], error)
+	// GetResource returns a cached pod or workload with its health, containers and related resources.
+	GetResource(context.Context, *connect.Request[v1.GetResourceRequest]) (*connect.Response[v1.GetResourceResponse], error)
 	// ListFreezes lists the active change freezes and when they expire.
 	ListFreezes(context.Context, *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error)
 	// FreezeAccounts rejects changes to accounts until a given time. Reads continue. The freeze takes effect on all
@@ -525,6 +546,30 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("GetApplication")),
 			connect.WithClientOptions(opts...),
 		),
+		listApplicationHealth: connect.NewClient[v1.ListApplicationHealthRequest, v1.ListApplicationHealthResponse](
+			httpClient,
+			baseURL+AdminServiceListApplicationHealthProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListApplicationHealth")),
+			connect.WithClientOptions(opts...),
+		),
+		getApplicationVersions: connect.NewClient[v1.GetApplicationVersionsRequest, v1.GetApplicationVersionsResponse](
+			httpClient,
+			baseURL+AdminServiceGetApplicationVersionsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("GetApplicationVersions")),
+			connect.WithClientOptions(opts...),
+		),
+		searchResources: connect.NewClient[v1.SearchResourcesRequest, v1.SearchResourcesResponse](
+			httpClient,
+			baseURL+AdminServiceSearchResourcesProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("SearchResources")),
+			connect.WithClientOptions(opts...),
+		),
+		getResource: connect.NewClient[v1.GetResourceRequest, v1.GetResourceResponse](
+			httpClient,
+			baseURL+AdminServiceGetResourceProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("GetResource")),
+			connect.WithClientOptions(opts...),
+		),
 		listFreezes: connect.NewClient[v1.ListFreezesRequest, v1.ListFreezesResponse](
 			httpClient,
 			baseURL+AdminServiceListFreezesProcedure,
@@ -666,6 +711,10 @@ type adminServiceClient struct {
 	getActivity            *connect.Client[v1.GetActivityRequest, v1.GetActivityResponse]
 	listApplications       *connect.Client[v1.ListApplicationsRequest, v1.ListApplicationsResponse]
 	getApplication         *connect.Client[v1.GetApplicationRequest, v1.GetApplicationResponse]
+	listApplicationHealth  *connect.Client[v1.ListApplicationHealthRequest, v1.ListApplicationHealthResponse]
+	getApplicationVersions *connect.Client[v1.GetApplicationVersionsRequest, v1.GetApplicationVersionsResponse]
+	searchResources        *connect.Client[v1.SearchResourcesRequest, v1.SearchResourcesResponse]
+	getResource            *connect.Client[v1.GetResourceRequest, v1.GetResourceResponse]
 	listFreezes            *connect.Client[v1.ListFreezesRequest, v1.ListFreezesResponse]
 	freezeAccounts         *connect.Client[v1.FreezeAccountsRequest, v1.FreezeAccountsResponse]
 	unfreezeAccounts       *connect.Client[v1.UnfreezeAccountsRequest, v1.UnfreezeAccountsResponse]
@@ -855,6 +904,26 @@ func (c *adminServiceClient) GetApplication(ctx context.Context, req *connect.Re
 	return c.getApplication.CallUnary(ctx, req)
 }
 
+// ListApplicationHealth calls fairlead.admin.v1.AdminService.ListApplicationHealth.
+func (c *adminServiceClient) ListApplicationHealth(ctx context.Context, req *connect.Request[v1.ListApplicationHealthRequest]) (*connect.Response[v1.ListApplicationHealthResponse], error) {
+	return c.listApplicationHealth.CallUnary(ctx, req)
+}
+
+// GetApplicationVersions calls fairlead.admin.v1.AdminService.GetApplicationVersions.
+func (c *adminServiceClient) GetApplicationVersions(ctx context.Context, req *connect.Request[v1.GetApplicationVersionsRequest]) (*connect.Response[v1.GetApplicationVersionsResponse], error) {
+	return c.getApplicationVersions.CallUnary(ctx, req)
+}
+
+// SearchResources calls fairlead.admin.v1.AdminService.SearchResources.
+func (c *adminServiceClient) SearchResources(ctx context.Context, req *connect.Request[v1.SearchResourcesRequest]) (*connect.Response[v1.SearchResourcesResponse], error) {
+	return c.searchResources.CallUnary(ctx, req)
+}
+
+// GetResource calls fairlead.admin.v1.AdminService.GetResource.
+func (c *adminServiceClient) GetResource(ctx context.Context, req *connect.Request[v1.GetResourceRequest]) (*connect.Response[v1.GetResourceResponse], error) {
+	return c.getResource.CallUnary(ctx, req)
+}
+
 // ListFreezes calls fairlead.admin.v1.AdminService.ListFreezes.
 func (c *adminServiceClient) ListFreezes(ctx context.Context, req *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error) {
 	return c.listFreezes.CallUnary(ctx, req)
@@ -1025,6 +1094,15 @@ type AdminServiceHandler interface {
 	ListApplications(context.Context, *connect.Request[v1.ListApplicationsRequest]) (*connect.Response[v1.ListApplicationsResponse], error)
 	// GetApplication returns an application's cached resources in all accounts.
 	GetApplication(context.Context, *connect.Request[v1.GetApplicationRequest]) (*connect.Response[v1.GetApplicationResponse], error)
+	// ListApplicationHealth lists and counts applications by health, the least healthy first. Like the next three
+	// procedures, it covers only an account manager's own accounts, and can return a partial result (InventoryStatus).
+	ListApplicationHealth(context.Context, *connect.Request[v1.ListApplicationHealthRequest]) (*connect.Response[v1.ListApplicationHealthResponse], error)
+	// GetApplicationVersions groups an application's accounts by image version and health, outliers first.
+	GetApplicationVersions(context.Context, *connect.Request[v1.GetApplicationVersionsRequest]) (*connect.Response[v1.GetApplicationVersionsResponse], error)
+	// SearchResources finds workloads, pods, namespaces and images in all accounts by substring.
+	SearchResources(context.Context, *connect.Request[v1.SearchResourcesRequest]) (*connect.Response[v1.SearchResourcesResponse], error)
+	// GetResource returns a cached pod or workload with its health, containers and related resources.
+	GetResource(context.Context, *connect.Request[v1.GetResourceRequest]) (*connect.Response[v1.GetResourceResponse], error)
 	// ListFreezes lists the active change freezes and when they expire.
 	ListFreezes(context.Context, *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error)
 	// FreezeAccounts rejects changes to accounts until a given time. Reads continue. The freeze takes effect on all
@@ -1283,6 +1361,30 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("GetApplication")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListApplicationHealthHandler := connect.NewUnaryHandler(
+		AdminServiceListApplicationHealthProcedure,
+		svc.ListApplicationHealth,
+		connect.WithSchema(adminServiceMethods.ByName("ListApplicationHealth")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceGetApplicationVersionsHandler := connect.NewUnaryHandler(
+		AdminServiceGetApplicationVersionsProcedure,
+		svc.GetApplicationVersions,
+		connect.WithSchema(adminServiceMethods.ByName("GetApplicationVersions")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceSearchResourcesHandler := connect.NewUnaryHandler(
+		AdminServiceSearchResourcesProcedure,
+		svc.SearchResources,
+		connect.WithSchema(adminServiceMethods.ByName("SearchResources")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceGetResourceHandler := connect.NewUnaryHandler(
+		AdminServiceGetResourceProcedure,
+		svc.GetResource,
+		connect.WithSchema(adminServiceMethods.ByName("GetResource")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceListFreezesHandler := connect.NewUnaryHandler(
 		AdminServiceListFreezesProcedure,
 		svc.ListFreezes,
@@ -1455,6 +1557,14 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceListApplicationsHandler.ServeHTTP(w, r)
 		case AdminServiceGetApplicationProcedure:
 			adminServiceGetApplicationHandler.ServeHTTP(w, r)
+		case AdminServiceListApplicationHealthProcedure:
+			adminServiceListApplicationHealthHandler.ServeHTTP(w, r)
+		case AdminServiceGetApplicationVersionsProcedure:
+			adminServiceGetApplicationVersionsHandler.ServeHTTP(w, r)
+		case AdminServiceSearchResourcesProcedure:
+			adminServiceSearchResourcesHandler.ServeHTTP(w, r)
+		case AdminServiceGetResourceProcedure:
+			adminServiceGetResourceHandler.ServeHTTP(w, r)
 		case AdminServiceListFreezesProcedure:
 			adminServiceListFreezesHandler.ServeHTTP(w, r)
 		case AdminServiceFreezeAccountsProcedure:
@@ -1632,6 +1742,22 @@ func (UnimplementedAdminServiceHandler) ListApplications(context.Context, *conne
 
 func (UnimplementedAdminServiceHandler) GetApplication(context.Context, *connect.Request[v1.GetApplicationRequest]) (*connect.Response[v1.GetApplicationResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.GetApplication is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListApplicationHealth(context.Context, *connect.Request[v1.ListApplicationHealthRequest]) (*connect.Response[v1.ListApplicationHealthResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ListApplicationHealth is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) GetApplicationVersions(context.Context, *connect.Request[v1.GetApplicationVersionsRequest]) (*connect.Response[v1.GetApplicationVersionsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.GetApplicationVersions is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) SearchResources(context.Context, *connect.Request[v1.SearchResourcesRequest]) (*connect.Response[v1.SearchResourcesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.SearchResources is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) GetResource(context.Context, *connect.Request[v1.GetResourceRequest]) (*connect.Response[v1.GetResourceResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.GetResource is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ListFreezes(context.Context, *connect.Request[v1.ListFreezesRequest]) (*connect.Response[v1.ListFreezesResponse], error) {

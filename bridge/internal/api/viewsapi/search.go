@@ -1,0 +1,54 @@
+package viewsapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/inventory"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+const defaultSearchResults = 50
+
+// SearchResources finds workloads, pods, namespaces and images by substring.
+func (v *ApplicationsHandler) SearchResources(ctx context.Context,
+	r *connect.Request[adminv1.SearchResourcesRequest]) (*connect.Response[adminv1.SearchResourcesResponse], error) {
+	m, query := r.Msg, strings.TrimSpace(r.Msg.GetQuery())
+	limit, limitErr := parseLimit(m.GetLimit(), defaultSearchResults)
+	selection, err := selectAccounts(ctx, m.GetAccount())
+	if err := cmp.Or(validateRequiredText("query", query), limitErr, err); err != nil {
+		return nil, err
+	}
+	if !slices.Contains([]string{"", "workload", "pod", "namespace", "image"}, m.GetType()) {
+		return nil, invalidArgumentf("type: invalid value %.40q: use workload, pod, namespace or image", m.GetType())
+	}
+	view := v.Index.View(ctx, selection)
+	found := v.newAssessor().Search(view.Accounts, query, limit)
+	response := &adminv1.SearchResourcesResponse{Status: statusToProto(ctx, view)}
+	wants := func(resultType string) bool { return m.GetType() == "" || m.GetType() == resultType }
+	if wants("workload") {
+		response.Workloads, response.TotalWorkloads = matchesToProto(found.Workloads)
+	}
+	if wants("pod") {
+		response.Pods, response.TotalPods = matchesToProto(found.Pods)
+	}
+	if wants("namespace") {
+		response.Namespaces, response.TotalNamespaces = usagesToProto(found.Namespaces)
+	}
+	if wants("image") {
+		response.Images, response.TotalImages = usagesToProto(found.Images)
+	}
+	return connect.NewResponse(response), nil
+}
+
+func usagesToProto(usages inventory.Usages) (list []*adminv1.SearchMatch, total uint32) {
+	for _, u := range usages.Items {
+		list = append(list, &adminv1.SearchMatch{Name: u.Name, Accounts: uint32(u.Accounts),
+			Workloads: uint32(u.Workloads), Pods: uint32(u.Pods)})
+	}
+	return list, uint32(usages.Total)
+}

@@ -1,0 +1,15 @@
+// Package inventory answers fleet-wide questions about pods and workloads: which are unhealthy, which images run where,
+// and which names match a text. Clouddriver's tables have no index for these questions, so the package keeps a summary
+// of each row in memory.
+//
+// These invariants hold:
+//
+//   - The index reads only the database. Every bridge therefore converges on the same result, whichever bridge or
+//     Clouddriver wrote the rows, and the cache writer does no extra work.
+//   - An account is either indexed completely or not at all, and a View counts the accounts that it lacks.
+//   - The index has a memory limit, uses one database connection, and exists only while it is in use.
+//   - A resource whose data may be outdated is Stale, never Healthy.
+//
+// In reading order: resource.go decodes a row, table.go stores an account, and assess.go decides health. index.go,
+// refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query it.
+package inventory

@@ -1,0 +1,26 @@
+package bridge
+
+import (
+	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
+	"github.com/fairlead/fairlead/bridge/internal/inventory"
+)
+
+func (b *Bridge) newInventoryIndex() *inventory.Index {
+	return inventory.New(inventory.Options{
+		Cache:          b.store,
+		TableNamespace: b.cfg.Cache.TableNamespace,
+		OldestWriteAge: b.cache.OldestWriteAge,
+		Log:            b.log,
+	})
+}
+
+// newViewsAPI creates the admin API handlers that show applications and their resources.
+func (b *Bridge) newViewsAPI() *viewsapi.ApplicationsHandler {
+	return &viewsapi.ApplicationsHandler{
+		Cache:          b.store,
+		TableNamespace: b.cfg.Cache.TableNamespace,
+		Index:          b.inventoryIndex,
+		Staleness:      viewsapi.StalenessFromRegistry(b.accountRegistry),
+		Policy:         b.policies.Health,
+	}
+}
