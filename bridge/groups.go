@@ -28,6 +28,7 @@ func (b *Bridge) newGroups() *group.Groups {
 				return b.sessionService.KindStatus(account)
 			}},
 		Journal:        b.store,
+		History:        b.store,
 		DesiredState:   b.store,
 		Rollbacks:      b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -216,7 +217,7 @@ func (o completionProvider) completeRollouts(ctx context.Context, args []string)
 	response, err := cmdutil.CallWithShortTimeout(ctx, o.Options, cmdutil.AdminClient.ListRollouts,
 		&adminv1.ListRolloutsRequest{Group: args[0], Limit: groupcmd.MaxRollouts})
 	return output.Names(response.GetRollouts(), func(r *adminv1.Rollout) string {
-		return candidateWithDescription(r.GetId(), r.GetState()+": "+groupcmd.DescribeChange(r))
+		return candidateWithDescription(r.GetId(), r.GetState()+": "+rolloutview.DescribeChange(r))
 	}), err
 }
 

@@ -3,6 +3,7 @@ package groupapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -31,6 +32,9 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 	databaseAvailable := true
 	for _, s := range g.Groups.States() {
 		msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
+		if err := g.addSettings(ctx, msg); err != nil {
+			return nil, err
+		}
 		for i, wave := range s.Waves {
 			msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
 				SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
@@ -50,6 +54,18 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 		response.Groups = append(response.Groups, msg)
 	}
 	return connect.NewResponse(response), nil
+}
+
+// addSettings adds the definition that is in effect, the freeze and the caller's permission to a group.
+func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) error {
+	spec, found := g.Registry.Find(msg.GetName())
+	if !found { // The group was just deleted.
+		return nil
+	}
+	definition, err := json.Marshal(spec.Definition())
+	msg.EffectiveDefinition, msg.Freeze = string(definition), g.Groups.DescribeFreeze(spec.Name)
+	msg.CanManage = newGroupAuthorizer(ctx)(spec) == nil
+	return err
 }
 
 // ReleaseGroups resets the circuit breaker that stopped changes to groups.

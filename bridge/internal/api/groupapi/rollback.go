@@ -23,7 +23,8 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	caller := admin.CallerFromContext(ctx)
 	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
 	status, err := g.Groups.RollBack(ctx, m.GetGroup(),
-		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial()})
+		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
+			NoWait: m.GetNoWait()})
 	if err != nil {
 		return nil, rolloutError(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -13,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -21,34 +24,53 @@ const (
 	maxRollouts         = 100
 )
 
-// ListRollouts returns the recent rollouts of a group, or the one with the requested ID.
+// ListRollouts returns the recent rollouts of one group or of all groups, or the rollout with the requested ID.
 func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	r *connect.Request[adminv1.ListRolloutsRequest]) (*connect.Response[adminv1.ListRolloutsResponse], error) {
 	m := r.Msg
-	list, err := g.Groups.Rollouts(ctx, m.GetGroup(), m.GetId(), int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit),
-		maxRollouts)))
+	if err := validateListRollouts(m); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	list, hasMore, err := g.Groups.ListRollouts(ctx, group.RolloutQuery{
+		Group: m.GetGroup(), AllGroups: m.GetAllGroups(), ID: m.GetId(), State: m.GetState(), BeforeID: m.GetBeforeId(),
+		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
+	})
 	if err != nil {
 		return nil, rolloutError(err)
 	}
-	if m.GetId() != "" && len(list) == 0 {
-		return nil, connect.NewError(connect.CodeNotFound,
-			fmt.Errorf("group %q has no rollout %q", m.GetGroup(), m.GetId()))
-	}
-	response := &adminv1.ListRolloutsResponse{}
+	response := &adminv1.ListRolloutsResponse{HasMore: hasMore}
 	for _, status := range list {
-		response.Rollouts = append(response.Rollouts, rolloutToProto(status))
+		message := rolloutToProto(status)
+		spec, found := g.Registry.Find(status.Group)
+		message.CanManage, message.GroupDeleted = found && newGroupAuthorizer(ctx)(spec) == nil, !found
+		response.Rollouts = append(response.Rollouts, message)
 	}
 	return connect.NewResponse(response), nil
+}
+
+func validateListRollouts(m *adminv1.ListRolloutsRequest) error {
+	switch {
+	case m.GetAllGroups() && m.GetGroup() != "":
+		return errors.New("group and all_groups cannot be combined; set one of them")
+	case m.GetId() != "" && (m.GetState() != "" || m.GetBeforeId() != ""):
+		return errors.New("id cannot be combined with state or before_id")
+	case m.GetState() != "" && !slices.Contains(rolloutview.States(), m.GetState()):
+		return fmt.Errorf("state: invalid value %.64q: must be one of %s", m.GetState(),
+			strings.Join(rolloutview.States(), ", "))
+	}
+	return nil
 }
 
 func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
-		Diff: s.Diff.ToProto(), Rollback: rollbackToProto(s.Group, s.Rollback),
+		Diff: s.Diff.ToProto(), Rollback: rollbackToProto(s.Group, s.Rollback), Application: s.Application,
+		AbortEffect: string(s.AbortEffect),
 	}
 	for _, m := range s.Members {
-		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed}
+		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed,
+			Summary: m.Summary}
 		if m.Wave == 0 {
 			message.WithoutWave = append(message.WithoutWave, member)
 			continue
@@ -98,9 +120,11 @@ func rolloutError(err error) error {
 func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Rollouts(ctx, name, "", 1)
 	for _, s := range list {
+		rollback := rollbackToProto(s.Group, s.Rollback)
 		last = &adminv1.Group_Last{
 			Verb: s.Verb, Target: s.Target, User: s.User, State: s.State, Began: timestamppb.New(s.StartedAt),
-			Accounts: map[string]string{}, Rollback: rollbackToProto(s.Group, s.Rollback).GetSummary(),
+			Accounts: map[string]string{}, Rollback: rollback.GetSummary(), RollbackState: rollback.GetState(),
+			Id: s.ID, Reason: s.Reason,
 		}
 		for _, m := range s.Members {
 			switch m.Phase {

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -67,8 +68,8 @@ func printAbortedRollouts(w io.Writer, group string, response *adminv1.AbortRoll
 		if effect == rollout.RollbackStopped {
 			line = "Stopping the rollback of rollout " + id
 		} else if i >= 0 {
-			changed, total := countChangedMembers(rollouts[i])
-			line += fmt.Sprintf(" (%s): %d of %s changed", DescribeChange(rollouts[i]), changed, output.Pluralize(total, "cluster"))
+			changed, total := rolloutview.CountChangedMembers(rollouts[i])
+			line += fmt.Sprintf(" (%s): %d of %s changed", rolloutview.DescribeChange(rollouts[i]), changed, output.Pluralize(total, "cluster"))
 		}
 		fmt.Fprintf(w, "%s.\n%s\n\n", output.OneLine(line), describeAbortEffect(effect, group, id))
 	}
@@ -78,14 +79,13 @@ func printAbortedRollouts(w io.Writer, group string, response *adminv1.AbortRoll
 // describeAbortEffect returns what happens to the changes of an aborted rollout, and what the user can do next.
 func describeAbortEffect(effect rollout.AbortEffect, group, id string) string {
 	command := `"fairlead group rollback ` + shell.Quote(group) + " " + output.OneLine(shell.Quote(id)) + `"`
-	switch effect {
+	switch consequence := rolloutview.DescribeAbortEffect(effect); effect {
 	case rollout.RollbackFollows:
-		return "The changed clusters will be rolled back automatically. A second abort would stop that rollback."
+		return consequence
 	case rollout.RollbackStopped:
-		return "Clusters that are not restored yet keep the change. To finish the rollback, run " + command + "."
+		return consequence + " To finish the rollback, run " + command + "."
 	case rollout.ChangesKept:
-		return "The changed clusters keep the change. To restore them, run " + command +
-			" or an Undo Rollout stage on the group."
+		return consequence + " To restore them, run " + command + " or an Undo Rollout stage on the group."
 	}
 	return rollbackHelp
 }

@@ -4,16 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -68,17 +66,17 @@ func rollBack(o *cmdutil.Options, c *cobra.Command, request *adminv1.RollBackRol
 	}
 	r := response.GetRollout()
 	// The dry run of a running rollback returns its progress instead of a prediction.
-	isPrediction := request.GetDryRun() && !isRollingBack(r)
+	isPrediction := request.GetDryRun() && !rolloutview.IsRollingBack(r)
 	err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		switch members := r.GetRollback().GetMembers(); {
-		case !slices.ContainsFunc(members, func(m *adminv1.Rollback_Member) bool { return !m.GetFromEarlierRun() }):
+		switch {
+		case rolloutview.WasRolledBackEarlier(r.GetRollback()):
 			fmt.Fprint(w, "This rollout was already rolled back; nothing was changed.\n\n")
 			isPrediction = false
 		case request.GetDryRun():
 			fmt.Fprint(w, "Dry run: nothing was changed.\n\n")
 		}
 		output.PrintRow(w, "ROLLOUT", r.GetId())
-		output.PrintRow(w, "CHANGE", DescribeChange(r))
+		output.PrintRow(w, "CHANGE", rolloutview.DescribeChange(r))
 		printRollback(o, w, r.GetRollback(), isPrediction)
 	})
 	return errors.Join(err, rollbackError(r, isPrediction))
@@ -97,46 +95,13 @@ func rollbackError(r *adminv1.Rollout, isPrediction bool) error {
 			}
 		}
 		if len(accounts) > 0 {
-			problems += "; " + describeResult(string(state), false, isPrediction) + ": " + output.TruncateList(accounts)
+			problems += "; " + rolloutview.DescribeResult(string(state), false, isPrediction) + ": " + output.TruncateList(accounts)
 		}
 	}
 	if problems == "" && r.GetRollback().GetState() != string(rollback.Incomplete) {
 		return nil
 	}
 	return fmt.Errorf("rollout %s: %s%s", r.GetId(), r.GetRollback().GetSummary(), problems)
-}
-
-// describeResult returns the state of a member or a resource in the tense that applies.
-func describeResult(state string, isFromEarlierRun, isPrediction bool) string {
-	switch {
-	case isFromEarlierRun && (state == string(rollback.Restored) || state == string(rollback.Removed)):
-		return "already " + state
-	case isFromEarlierRun || !isPrediction:
-		return state
-	case state == string(rollback.Failed):
-		return "would fail"
-	case state == string(rollback.MemberNotRestored):
-		return "would not be restored"
-	}
-	return "would be " + state
-}
-
-func isRollingBack(r *adminv1.Rollout) bool {
-	state := rollback.State(r.GetRollback().GetState())
-	return state == rollback.Pending || state == rollback.Running
-}
-
-// describeState returns the state of a rollout together with the state of its rollback.
-func describeState(r *adminv1.Rollout) string {
-	switch {
-	case r.GetRollback() == nil:
-		return r.GetState()
-	case isRollingBack(r):
-		return r.GetState() + ", rolling back"
-	case r.GetRollback().GetState() == string(rollback.Complete):
-		return r.GetState() + ", rolled back"
-	}
-	return r.GetState() + ", rollback incomplete"
 }
 
 // describeLastRollback returns the summary of the rollback of a group's newest rollout, or "" if there is none.
@@ -150,46 +115,15 @@ func describeLastRollback(g *adminv1.Group) string {
 // printRollback prints the result for each resource. Members with the same result share a row, unless the output is
 // wide. isPrediction is true for the result of a dry run.
 func printRollback(o *cmdutil.Options, w io.Writer, r *adminv1.Rollback, isPrediction bool) {
-	summary := r.GetSummary()
-	switch {
-	case isPrediction:
-	case r.GetAutomatic():
-		summary += " (automatic)"
-	case r.GetUser() != "":
-		summary += " (by " + r.GetUser() + ")"
-	}
-	output.PrintRow(w, "ROLLBACK", summary)
-	type result struct{ onlyAccount, resource, state, reason string }
-	var results []result
-	accounts := map[result][]string{}
-	add := func(account string, key result) {
-		if o.IsWide() {
-			key.onlyAccount = account
-		}
-		if accounts[key] == nil {
-			results = append(results, key)
-		}
-		accounts[key] = append(accounts[key], account)
-	}
-	for _, m := range r.GetMembers() {
-		if m.GetReason() != "" || len(m.GetResources()) == 0 {
-			add(m.GetAccount(), result{state: describeResult(m.GetState(), m.GetFromEarlierRun(), isPrediction),
-				reason: m.GetReason()})
-		}
-		for _, resource := range m.GetResources() {
-			name := diff.FormatRef(plan.Ref{Kind: resource.GetKind(), Namespace: resource.GetNamespace(),
-				Name: resource.GetName()})
-			state := describeResult(resource.GetState(), resource.GetFromEarlierRun(), isPrediction)
-			add(m.GetAccount(), result{resource: name, state: state, reason: resource.GetReason()})
-		}
-	}
+	output.PrintRow(w, "ROLLBACK", rolloutview.DescribeRollback(r, isPrediction))
+	results := rolloutview.FoldRollback(r, isPrediction, o.IsWide())
 	if len(results) == 0 {
 		return
 	}
 	fmt.Fprintln(w)
 	output.PrintRow(w, "MEMBERS", "RESOURCE", "RESULT", "REASON")
-	for _, key := range results {
-		output.PrintRow(w, output.TruncateList(accounts[key]), key.resource, key.state, key.reason)
+	for _, result := range results {
+		output.PrintRow(w, output.TruncateList(result.Names), result.Resource, result.Text, result.Reason)
 	}
 	if r.GetNextStep() != "" {
 		fmt.Fprintln(w, "\nNote: "+output.OneLine(r.GetNextStep()))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -60,80 +60,30 @@ func groupNotFoundError(name string) error {
 	return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf(`group %q not found; run "fairlead group list" to list groups`, name))
 }
 
-// isRunning reports whether a rollout or its rollback has not ended yet.
-func isRunning(r *adminv1.Rollout) bool {
-	return r.GetState() == string(rollout.Running) || isRollingBack(r)
-}
-
-func DescribeChange(r *adminv1.Rollout) string {
-	return strings.TrimSpace(r.GetVerb() + " " + r.GetTarget())
-}
-
 // runningOrLatestRollouts returns the running rollouts in list, which is sorted newest first. If none is running, it
 // returns the newest rollout.
 func runningOrLatestRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
-	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !isRunning(r) })
+	running := slices.DeleteFunc(slices.Clone(list), func(r *adminv1.Rollout) bool { return !rolloutview.IsRunning(r) })
 	if len(running) > 0 {
 		return running
 	}
 	return list[:min(len(list), 1)]
 }
 
-func countChangedMembers(r *adminv1.Rollout) (changed, total int) {
-	for _, wave := range r.GetWaves() {
-		for _, m := range wave.GetMembers() {
-			if total++; m.GetChanged() {
-				changed++
-			}
-		}
+// formatMembers returns the member names for a table cell or a progress line. If there are many members and they need
+// no attention, it returns only their number.
+func formatMembers(s rolloutview.MemberSet) string {
+	if len(s.Names) > maxListedMembers && !s.NeedsAttention() {
+		return output.Pluralize(len(s.Names), "cluster")
 	}
-	return changed, total + len(r.GetWithoutWave())
-}
-
-// membersWithStatus lists the members of a wave that have the same state and reason.
-type membersWithStatus struct {
-	state, reason string
-	changeApplied bool
-	names         []string
-}
-
-// groupMembersByStatus groups members by state and reason, in the order of their first appearance.
-func groupMembersByStatus(members []*adminv1.Rollout_Member) (statusGroups []membersWithStatus) {
-	for _, m := range members {
-		i := slices.IndexFunc(statusGroups, func(s membersWithStatus) bool {
-			return s.state == m.GetState() && s.reason == m.GetReason() && s.changeApplied == m.GetChanged()
-		})
-		if i < 0 {
-			i = len(statusGroups)
-			statusGroups = append(statusGroups, membersWithStatus{state: m.GetState(), reason: m.GetReason(),
-				changeApplied: m.GetChanged()})
-		}
-		statusGroups[i].names = append(statusGroups[i].names, m.GetAccount())
-	}
-	return statusGroups
-}
-
-// needsAttention reports whether the members failed, were skipped or keep the rollout waiting.
-func (s membersWithStatus) needsAttention() bool {
-	return !slices.Contains([]rollout.Phase{rollout.Healthy, rollout.Applied, rollout.Pending},
-		rollout.Phase(s.state)) &&
-		(s.state != string(rollout.Soaking) || s.reason != "")
-}
-
-// displayText returns the member names for a table cell or a progress line. If there are many members and they need no
-// attention, it returns only their number.
-func (s membersWithStatus) displayText() string {
-	if len(s.names) > maxListedMembers && !s.needsAttention() {
-		return output.Pluralize(len(s.names), "cluster")
-	}
-	return output.TruncateList(s.names)
+	return output.TruncateList(s.Names)
 }
 
 func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.Time) {
-	changed, total := countChangedMembers(r)
+	changed, total := rolloutview.CountChangedMembers(r)
 	output.PrintRow(w, "ROLLOUT", r.GetId())
-	output.PrintRow(w, "CHANGE", DescribeChange(r))
-	output.PrintRow(w, "STATE", describeState(r))
+	output.PrintRow(w, "CHANGE", rolloutview.DescribeChange(r))
+	output.PrintRow(w, "STATE", rolloutview.DescribeState(r))
 	for _, field := range [][2]string{
 		{"REASON", r.GetReason()}, {"USER", r.GetUser()}, {"EXECUTION", r.GetExecution()},
 	} {
@@ -142,7 +92,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 		}
 	}
 	output.PrintRow(w, "STARTED", output.FormatAgo(r.GetStarted(), now))
-	if !isRunning(r) {
+	if !rolloutview.IsRunning(r) {
 		output.PrintRow(w, "DURATION", humantime.FormatShort(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
 	}
 	output.PrintRow(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
@@ -174,9 +124,9 @@ func printWave(o *cmdutil.Options, w io.Writer, wave string, members []*adminv1.
 		}
 		return false
 	}
-	for _, s := range groupMembersByStatus(members) {
-		output.PrintRow(w, wave, s.displayText(), s.state, yesNo[s.changeApplied], s.reason)
-		truncated = truncated || s.needsAttention() && len(s.names) > maxListedMembers
+	for _, s := range rolloutview.FoldByReason(members) {
+		output.PrintRow(w, wave, formatMembers(s), s.State, yesNo[s.Changed], s.Reason)
+		truncated = truncated || s.NeedsAttention() && len(s.Names) > maxListedMembers
 	}
 	return truncated
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -68,7 +69,7 @@ func showGroup(o *cmdutil.Options, c *cobra.Command, name, id string) error {
 	group := groups.GetGroups()[i]
 	var history []*adminv1.Rollout
 	for n, r := range rollouts {
-		if n < maxRecentRollouts || isRunning(r) {
+		if n < maxRecentRollouts || rolloutview.IsRunning(r) {
 			history = append(history, r)
 		}
 	}
@@ -154,8 +155,8 @@ func printRolloutDiff(w io.Writer, d *adminv1.Diff) {
 func printRolloutHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time) {
 	output.PrintRow(w, "ID", "AGE", "STATE", "CHANGED", "USER", "CHANGE")
 	for _, r := range rollouts {
-		changed, total := countChangedMembers(r)
+		changed, total := rolloutview.CountChangedMembers(r)
 		output.PrintRow(w, r.GetId(), strings.TrimSuffix(output.FormatAgo(r.GetStarted(), now), " ago"),
-			describeState(r), fmt.Sprintf("%d/%d", changed, total), r.GetUser(), DescribeChange(r))
+			rolloutview.DescribeState(r), fmt.Sprintf("%d/%d", changed, total), r.GetUser(), rolloutview.DescribeChange(r))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -53,7 +54,7 @@ func showGroupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, wat
 	if rollouts = runningOrLatestRollouts(rollouts); len(rollouts) == 0 {
 		return cmdutil.NewError(cmdutil.ExitNotFound, fmt.Sprintf("group %q has no recent rollouts", group))
 	}
-	if watch && slices.ContainsFunc(rollouts, isRunning) {
+	if watch && slices.ContainsFunc(rollouts, rolloutview.IsRunning) {
 		if err := watchRollouts(o, c, rollouts); err != nil {
 			return err
 		}
@@ -75,12 +76,12 @@ func showGroupStatus(o *cmdutil.Options, c *cobra.Command, group, id string, wat
 
 func checkRolloutSucceeded(r *adminv1.Rollout) error {
 	switch {
-	case r.GetRollback() != nil && !isRunning(r):
+	case r.GetRollback() != nil && !rolloutview.IsRunning(r):
 		return errors.New(output.OneLine(fmt.Sprintf("rollout %s did not succeed: %s", r.GetId(),
 			strings.TrimPrefix(r.GetReason()+"; "+r.GetRollback().GetSummary(), "; "))))
-	case rollout.Outcome(r.GetState()).Succeeded() && !isRunning(r):
+	case rollout.Outcome(r.GetState()).Succeeded() && !rolloutview.IsRunning(r):
 		return nil
-	case isRunning(r):
+	case rolloutview.IsRunning(r):
 		return fmt.Errorf("rollout %s is still running; use --watch to wait for it", r.GetId())
 	}
 	return errors.New(output.OneLine(fmt.Sprintf("rollout %s did not succeed: %s", r.GetId(), r.GetReason())))
@@ -91,7 +92,7 @@ func checkRolloutSucceeded(r *adminv1.Rollout) error {
 func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rollout) error {
 	out, printed := o.StatusWriter(c), make([][]string, len(rollouts))
 	for _, r := range rollouts {
-		fmt.Fprintln(out, output.OneLine(fmt.Sprintf("Watching rollout %s (%s)", r.GetId(), DescribeChange(r))))
+		fmt.Fprintln(out, output.OneLine(fmt.Sprintf("Watching rollout %s (%s)", r.GetId(), rolloutview.DescribeChange(r))))
 	}
 	for {
 		for i, r := range rollouts {
@@ -106,14 +107,14 @@ func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rol
 			}
 			printed[i] = lines
 		}
-		if !slices.ContainsFunc(rollouts, isRunning) {
+		if !slices.ContainsFunc(rollouts, rolloutview.IsRunning) {
 			return nil
 		}
 		if err := backoff.Sleep(c.Context(), cmdutil.WatchInterval); err != nil {
 			return err
 		}
 		for i, r := range rollouts {
-			if !isRunning(r) {
+			if !rolloutview.IsRunning(r) {
 				continue
 			}
 			var err error
@@ -159,42 +160,42 @@ func pollRollout(o *cmdutil.Options, c *cobra.Command, group, id string) (*admin
 // progressLines returns the progress of a rollout as lines of text. The lines stay the same while the rollout is
 // unchanged, so the caller can skip the lines that it has already printed.
 func progressLines(r *adminv1.Rollout) (lines []string) {
-	describe := func(prefix string, s membersWithStatus) {
-		line := fmt.Sprintf("%s%s %s: %s", prefix, s.displayText(), s.state, s.reason)
+	describe := func(prefix string, s rolloutview.MemberSet) {
+		line := fmt.Sprintf("%s%s %s: %s", prefix, formatMembers(s), s.State, s.Reason)
 		lines = append(lines, strings.TrimSuffix(line, ": "))
 	}
-	for _, s := range groupMembersByStatus(r.GetWithoutWave()) {
-		if s.needsAttention() {
+	for _, s := range rolloutview.FoldByReason(r.GetWithoutWave()) {
+		if s.NeedsAttention() {
 			describe("preflight: ", s)
 		}
 	}
 	for i, wave := range r.GetWaves() {
 		prefix, started, done := fmt.Sprintf("wave %d of %d: ", i+1, len(r.GetWaves())), false, 0
-		for _, s := range groupMembersByStatus(wave.GetMembers()) {
+		for _, s := range rolloutview.FoldByReason(wave.GetMembers()) {
 			switch {
-			case s.state == string(rollout.Pending):
+			case s.State == string(rollout.Pending):
 				continue
-			case s.needsAttention():
+			case s.NeedsAttention():
 				describe(prefix, s)
-			case s.state != string(rollout.Soaking):
-				done += len(s.names)
+			case s.State != string(rollout.Soaking):
+				done += len(s.Names)
 			}
 			started = true
 		}
-		if isSoaking(wave) {
-			lines = append(lines, prefix+"soaking, "+describeSoakLeft(wave))
+		if rolloutview.IsSoaking(wave) {
+			lines = append(lines, prefix+"soaking, "+rolloutview.DescribeSoak(r, wave))
 		} else if started {
 			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
 				output.Pluralize(len(wave.GetMembers()), "cluster")))
 		}
 	}
-	if reason := r.GetReason(); isRunning(r) && reason != "" {
+	if reason := r.GetReason(); rolloutview.IsRunning(r) && reason != "" {
 		if strings.HasPrefix(reason, "no progress") { // Cut off the duration, which changes on every poll.
 			reason, _, _ = strings.Cut(reason, " for ")
 		}
 		lines = append(lines, reason)
 	}
-	if isRollingBack(r) {
+	if rolloutview.IsRollingBack(r) {
 		lines = append(lines, r.GetRollback().GetSummary())
 	}
 	return lines

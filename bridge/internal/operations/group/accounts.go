@@ -30,6 +30,8 @@ type Groups struct {
 	previous    *previousStates
 	comparisons comparisonCounter
 	startedAt   time.Time
+	// rollbackJobs passes the rollbacks that no caller waits for to RunRollbacks.
+	rollbackJobs chan rollbackJob
 	// bufferedBytes is the total size of the member responses that are held in memory until they are merged.
 	bufferedBytes atomic.Int64
 }
@@ -53,6 +55,8 @@ type Options struct {
 	DescribeFreeze func(name string) string
 	Journal        Journal
 	DesiredState   DesiredStateStore
+	// History lists the journal's rollouts for Groups.ListRollouts.
+	History HistoryStore
 	// Cache lets status reads skip the members that are known to be healthy. It may be nil.
 	Cache Cache
 	// Rollbacks stores previous states and rollbacks.
@@ -78,7 +82,7 @@ func New(opts Options) *Groups {
 		MaxOperations: opts.MaxOperations, Metrics: opts.Metrics})
 	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics),
 		capacity: newCapacity(opts.Metrics), previous: newPreviousStates(opts), startedAt: time.Now(),
-		comparisons: newComparisonCounter(opts.Metrics)}
+		comparisons: newComparisonCounter(opts.Metrics), rollbackJobs: make(chan rollbackJob)}
 }
 
 // List implements call.Accounts.

@@ -22,8 +22,9 @@
 //
 // A rollback undoes a rollout (package rollback). rollback_capture.go and rollback_desired.go store the previous state
 // (rollback_store.go), and rollback_preflight.go checks that they can. rollback.go starts a rollback of the rollout
-// that rollback_target.go selects, and rollback_await.go waits for it. rollback_resume.go finds the rollbacks that have
-// no owner. rollback_run.go runs a rollback in these steps, and rollback_journal.go records its progress:
+// that rollback_target.go selects. rollback_await.go waits for it, or rollback_background.go leaves it to the bridge.
+// rollback_resume.go finds the rollbacks that have no owner. rollback_run.go runs a rollback in these steps, and
+// rollback_journal.go records its progress:
 //  1. rollback_load.go loads the previous states.
 //  2. rollback_order.go and rollback_pipeline.go exclude what other rollouts and later stages need.
 //  3. rollback_member.go restores each member, with rollback_dependents.go, rollback_write.go and rollback_health.go.

@@ -30,6 +30,10 @@ type rolloutSummary struct {
 	State *rollout.State `json:"rollout,omitempty"`
 	// ExcludedMembers are the members that were skipped because of an earlier stage of the pipeline.
 	ExcludedMembers []string `json:"excluded,omitempty"`
+	// Application and AutoRollback repeat fields of rolloutDetail, so that a list of rollouts needs no decryption.
+	// AutoRollback is nil in a row that an older bridge wrote.
+	Application  string `json:"application,omitempty"`
+	AutoRollback *bool  `json:"autoRollback,omitempty"`
 	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
 	Diff *diff.Report `json:"diff,omitempty"`
 	// Rollback is set only in the row of a rollback.

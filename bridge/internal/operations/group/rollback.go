@@ -39,6 +39,8 @@ type RollbackOptions struct {
 	DryRun bool
 	// AllowPartial rolls back the other members if the previous state of some members is missing.
 	AllowPartial bool
+	// NoWait returns as soon as the rollback is in the journal. A dry run ignores it.
+	NoWait bool
 }
 
 // rollbackRequest describes a rollback to run or to wait for.
@@ -47,8 +49,9 @@ type rollbackRequest struct {
 
 	// isManual is true if a user requested the rollback. Only a manual rollback starts an ended rollback again.
 	isManual bool
-	// onProgress may be nil.
+	// onProgress and onRecorded may be nil. onRecorded is called whenever the rollback is found running in the journal.
 	onProgress func(line string)
+	onRecorded func()
 }
 
 // rollbackID returns the ID of a rollout's rollback in the journal. A rollout therefore has at most one rollback.
@@ -84,6 +87,9 @@ func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOption
 			`it is still running; stop it first with "fairlead group abort %s"`, shell.Quote(group)))
 	case len(target.changedMembers()) == 0:
 		return RolloutStatus{}, target.rejectRollback("it did not change any cluster")
+	}
+	if opts.NoWait && !opts.DryRun {
+		return g.startRollback(ctx, target, opts)
 	}
 	earlier, err := g.findRecord(ctx, rollbackID(target.row.ID))
 	if err != nil {

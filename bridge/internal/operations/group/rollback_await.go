@@ -52,6 +52,7 @@ func (g *Groups) advanceRollback(ctx context.Context, req *rollbackRequest,
 		return existing.summary.Rollback, nil
 	case existing.row.State != stateInterrupted && existing.row.HeartbeatAge < abandonedRollbackTimeout:
 		req.isManual = false // Return the result of the running rollback instead of starting it again.
+		req.reportRecorded()
 		progress.report(existing.summary.Rollback.Summary())
 		return nil, nil
 	}

@@ -22,8 +22,8 @@ const (
 	maxBackgroundRollbacks = 32
 )
 
-// RunRollbacks starts the automatic rollbacks of stopped and abandoned rollouts, and resumes the rollbacks whose owner
-// has stopped, until ctx is done.
+// RunRollbacks starts the automatic rollbacks of stopped and abandoned rollouts, resumes the rollbacks whose owner has
+// stopped, and runs the rollbacks that were requested with NoWait, until ctx is done.
 func (g *Groups) RunRollbacks(ctx context.Context) error {
 	var workers errgroup.Group
 	workers.SetLimit(maxBackgroundRollbacks)
@@ -34,6 +34,14 @@ func (g *Groups) RunRollbacks(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return workers.Wait()
+		case job := <-g.rollbackJobs:
+			if !workers.TryGo(func() error {
+				job.result <- g.runRollbackJob(ctx, job)
+				return nil
+			}) {
+				job.result <- errTooManyRollbacks
+			}
+			continue
 		case <-ticker.C:
 		}
 		ids, err := g.findAbandonedRollbacks(ctx)

@@ -142,6 +142,7 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 	if err := r.acquireRow(ctx); err != nil {
 		return nil, err
 	}
+	r.reportRecorded()
 	if err := r.checkOtherRollouts(ctx); err != nil {
 		return nil, err
 	}

@@ -151,6 +151,7 @@ func (e *execution) updateJournalRow(ctx context.Context, state rollout.State) (
 func (e *execution) encodeJournalRow(state rollout.State) error {
 	summary := newRolloutSummary(e.spec.Name, state, e.excludedMembers)
 	summary.Diff = e.diff.report
+	summary.Application, summary.AutoRollback = e.detail.Caller.Application, &e.detail.AutoRollback
 	content, err := json.Marshal(summary)
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ type RolloutStatus struct {
 	ID, Group, Verb, Target, User string
 	// ExecutionID is the ID of the Spinnaker pipeline execution that started the rollout.
 	ExecutionID          string
+	Application          string
 	StartedAt, UpdatedAt time.Time
 	// State is a rollout.Outcome or "interrupted".
 	State string
@@ -32,6 +33,8 @@ type RolloutStatus struct {
 	// Waves has the settings and the soak of each wave. WaveWarnings names the chosen waves that were left out.
 	Waves        []rollout.Wave
 	WaveWarnings []string
+	// AbortEffect is what an abort would do now. It is empty if that is unknown or nothing is running.
+	AbortEffect rollout.AbortEffect
 }
 
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
@@ -43,21 +46,29 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 	defer cancel()
 	var rows []store.Rollout
 	if id != "" {
-		rows, err = g.Journal.FindRollout(ctx, id)
+		rows, err = g.findRolloutRow(ctx, id)
 	} else {
 		rows, err = g.Journal.RecentRollouts(ctx, group, limit)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if id != "" && len(rows) == 1 && decodeRollback(rows[0]) != nil { // A rollback is shown as a part of its rollout.
-		if rows, err = g.Journal.FindRollout(ctx, decodeRollback(rows[0]).RolloutID); err != nil {
-			return nil, err
-		}
+	return g.decodeStatuses(ctx, slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Group != group }))
+}
+
+// findRolloutRow returns the rollout with the given ID, or no row. For the ID of a rollback, it returns the rollout,
+// because a rollback is shown as a part of its rollout.
+func (g *Groups) findRolloutRow(ctx context.Context, id string) ([]store.Rollout, error) {
+	rows, err := g.Journal.FindRollout(ctx, id)
+	if len(rows) == 1 && decodeRollback(rows[0]) != nil {
+		return g.Journal.FindRollout(ctx, decodeRollback(rows[0]).RolloutID)
 	}
-	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.Group != group || row.Verb == store.RollbackVerb
-	})
+	return rows, err
+}
+
+// decodeStatuses returns the status of each rollout in rows, together with its rollback.
+func (g *Groups) decodeStatuses(ctx context.Context, rows []store.Rollout) (list []RolloutStatus, err error) {
+	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Verb == store.RollbackVerb })
 	rollbacks, err := g.findRollbacksOrPending(ctx, rows)
 	if err != nil {
 		return nil, err
@@ -102,8 +113,22 @@ func (r *journalRecord) status() RolloutStatus {
 		ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
 		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
 		Members: r.state.Members, Diff: r.summary.Diff, Rollback: r.rollback,
-		Waves: r.state.Waves, WaveWarnings: r.state.WaveWarnings,
+		Waves: r.state.Waves, WaveWarnings: r.state.WaveWarnings, Application: r.summary.Application,
+		AbortEffect: r.abortEffect(),
 	}
+}
+
+// abortEffect returns what an abort would do now, or "" if that is unknown or nothing is running.
+func (r *journalRecord) abortEffect() rollout.AbortEffect {
+	switch {
+	case r.rollback != nil && r.rollback.State == rollback.Running:
+		return rollout.RollbackStopped
+	case r.row.State != string(rollout.Running) || r.summary.AutoRollback == nil:
+		return ""
+	case *r.summary.AutoRollback:
+		return rollout.RollbackFollows
+	}
+	return rollout.ChangesKept
 }
 
 // statusReason returns one line that explains why a rollout did not succeed, or what it is waiting for.

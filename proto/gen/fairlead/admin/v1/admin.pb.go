@@ -9201,7 +9201,13 @@ type ListRolloutsRequest struct {
 	// Only the rollout with this ID.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The maximum number of rollouts. The default is 10 and the maximum is 100.
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Include the rollouts of all groups, even of deleted groups. The group field must be empty.
+	AllGroups bool `protobuf:"varint,4,opt,name=all_groups,json=allGroups,proto3" json:"all_groups,omitempty"`
+	// Only the rollouts in this state. See Rollout.state.
+	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	// Only the rollouts that started before the rollout with this ID. To get the next page, set it to the last ID.
+	BeforeId      string `protobuf:"bytes,6,opt,name=before_id,json=beforeId,proto3" json:"before_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9257,9 +9263,32 @@ func (x *ListRolloutsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListRolloutsRequest) GetAllGroups() bool {
+	if x != nil {
+		return x.AllGroups
+	}
+	return false
+}
+
+func (x *ListRolloutsRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ListRolloutsRequest) GetBeforeId() string {
+	if x != nil {
+		return x.BeforeId
+	}
+	return ""
+}
+
 type ListRolloutsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rollouts      []*Rollout             `protobuf:"bytes,1,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Rollouts []*Rollout             `protobuf:"bytes,1,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// Older rollouts match the request too.
+	HasMore       bool `protobuf:"varint,2,opt,name=has_more,json=hasMore,proto3" json:"has_more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9301,6 +9330,13 @@ func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
 	return nil
 }
 
+func (x *ListRolloutsResponse) GetHasMore() bool {
+	if x != nil {
+		return x.HasMore
+	}
+	return false
+}
+
 // Rollout is one change of a group.
 type Rollout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9337,7 +9373,15 @@ type Rollout struct {
 	// The latest rollback of this rollout, if any. A rollback does not change state.
 	Rollback *Rollback `protobuf:"bytes,14,opt,name=rollback,proto3" json:"rollback,omitempty"`
 	// One message for each wave with a selector that the rollout left out, such as in a sync of one account.
-	WaveWarnings  []string `protobuf:"bytes,17,rep,name=wave_warnings,json=waveWarnings,proto3" json:"wave_warnings,omitempty"`
+	WaveWarnings []string `protobuf:"bytes,17,rep,name=wave_warnings,json=waveWarnings,proto3" json:"wave_warnings,omitempty"`
+	// The Spinnaker application that started the rollout, if any.
+	Application string `protobuf:"bytes,18,opt,name=application,proto3" json:"application,omitempty"`
+	// What an abort would do now. See AbortRolloutsResponse.effects. Empty if that is unknown or nothing is running.
+	AbortEffect string `protobuf:"bytes,19,opt,name=abort_effect,json=abortEffect,proto3" json:"abort_effect,omitempty"`
+	// The caller may abort and roll back the rollout. Only ListRollouts sets this field and the next one.
+	CanManage bool `protobuf:"varint,20,opt,name=can_manage,json=canManage,proto3" json:"can_manage,omitempty"`
+	// The group no longer exists.
+	GroupDeleted  bool `protobuf:"varint,21,opt,name=group_deleted,json=groupDeleted,proto3" json:"group_deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9475,6 +9519,34 @@ func (x *Rollout) GetWaveWarnings() []string {
 		return x.WaveWarnings
 	}
 	return nil
+}
+
+func (x *Rollout) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *Rollout) GetAbortEffect() string {
+	if x != nil {
+		return x.AbortEffect
+	}
+	return ""
+}
+
+func (x *Rollout) GetCanManage() bool {
+	if x != nil {
+		return x.CanManage
+	}
+	return false
+}
+
+func (x *Rollout) GetGroupDeleted() bool {
+	if x != nil {
+		return x.GroupDeleted
+	}
+	return false
 }
 
 // Diff lists differences in many clusters. Clusters with the same differences share an entry. It never has the values
@@ -9901,7 +9973,10 @@ type RollBackRolloutRequest struct {
 	// Report what the rollback would do, and validate it in each member, without changing anything.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Roll back the other members even if the previous state of some members is missing.
-	AllowPartial  bool `protobuf:"varint,4,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"`
+	AllowPartial bool `protobuf:"varint,4,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"`
+	// Return as soon as the rollback has started. The bridge continues it, and ListRollouts shows its progress. A dry
+	// run ignores this field.
+	NoWait        bool `protobuf:"varint,5,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9960,6 +10035,13 @@ func (x *RollBackRolloutRequest) GetDryRun() bool {
 func (x *RollBackRolloutRequest) GetAllowPartial() bool {
 	if x != nil {
 		return x.AllowPartial
+	}
+	return false
+}
+
+func (x *RollBackRolloutRequest) GetNoWait() bool {
+	if x != nil {
+		return x.NoWait
 	}
 	return false
 }
@@ -10191,7 +10273,13 @@ type Group struct {
 	Last *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
 	// Why every rollout is rejected: a wave or an override matches no member, or two waves match the same member.
 	// Empty if the waves are valid.
-	WaveProblem   string `protobuf:"bytes,8,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
+	WaveProblem string `protobuf:"bytes,8,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
+	// The definition that is in effect, without default values. It is also set for a group in the bridge configuration.
+	EffectiveDefinition string `protobuf:"bytes,12,opt,name=effective_definition,json=effectiveDefinition,proto3" json:"effective_definition,omitempty"`
+	// The caller may sync, edit and delete the group, and check it for drift.
+	CanManage bool `protobuf:"varint,13,opt,name=can_manage,json=canManage,proto3" json:"can_manage,omitempty"`
+	// The group's freeze, such as "frozen until 12:00 by ada: reason". Empty if the group is not frozen.
+	Freeze        string `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10278,6 +10366,27 @@ func (x *Group) GetLast() *Group_Last {
 func (x *Group) GetWaveProblem() string {
 	if x != nil {
 		return x.WaveProblem
+	}
+	return ""
+}
+
+func (x *Group) GetEffectiveDefinition() string {
+	if x != nil {
+		return x.EffectiveDefinition
+	}
+	return ""
+}
+
+func (x *Group) GetCanManage() bool {
+	if x != nil {
+		return x.CanManage
+	}
+	return false
+}
+
+func (x *Group) GetFreeze() string {
+	if x != nil {
+		return x.Freeze
 	}
 	return ""
 }
@@ -10627,7 +10736,9 @@ type Rollout_Member struct {
 	// Why the member failed, was skipped, or is not healthy yet.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The member has, or may have, at least a part of the change.
-	Changed       bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	// The reason without the parts that are specific to this member, such as pod names. Empty if there are none.
+	Summary       string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10688,6 +10799,13 @@ func (x *Rollout_Member) GetChanged() bool {
 		return x.Changed
 	}
 	return false
+}
+
+func (x *Rollout_Member) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
 }
 
 type Diff_Resource struct {
@@ -11144,7 +11262,11 @@ type Group_Last struct {
 	// The result of each member that has finished. An empty value means that the member has the change.
 	Accounts map[string]string `protobuf:"bytes,6,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The summary of the rollout's rollback, if any.
-	Rollback      string `protobuf:"bytes,7,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	Rollback string `protobuf:"bytes,7,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// As in Rollout.id, Rollout.reason and Rollback.state.
+	Id            string `protobuf:"bytes,8,opt,name=id,proto3" json:"id,omitempty"`
+	Reason        string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
+	RollbackState string `protobuf:"bytes,10,opt,name=rollback_state,json=rollbackState,proto3" json:"rollback_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11224,6 +11346,27 @@ func (x *Group_Last) GetAccounts() map[string]string {
 func (x *Group_Last) GetRollback() string {
 	if x != nil {
 		return x.Rollback
+	}
+	return ""
+}
+
+func (x *Group_Last) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Group_Last) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Group_Last) GetRollbackState() string {
+	if x != nil {
+		return x.RollbackState
 	}
 	return ""
 }
@@ -12023,13 +12166,18 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\aLacking\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"Q\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa3\x01\n" +
 	"\x13ListRolloutsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"N\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"all_groups\x18\x04 \x01(\bR\tallGroups\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\x12\x1b\n" +
+	"\tbefore_id\x18\x06 \x01(\tR\bbeforeId\"i\n" +
 	"\x14ListRolloutsResponse\x126\n" +
-	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\"\xc3\x06\n" +
+	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\x12\x19\n" +
+	"\bhas_more\x18\x02 \x01(\bR\ahasMore\"\xe7\a\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -12046,18 +12194,24 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\fwithout_wave\x18\f \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\vwithoutWave\x12+\n" +
 	"\x04diff\x18\r \x01(\v2\x17.fairlead.admin.v1.DiffR\x04diff\x127\n" +
 	"\brollback\x18\x0e \x01(\v2\x1b.fairlead.admin.v1.RollbackR\brollback\x12#\n" +
-	"\rwave_warnings\x18\x11 \x03(\tR\fwaveWarnings\x1a\xa5\x01\n" +
+	"\rwave_warnings\x18\x11 \x03(\tR\fwaveWarnings\x12 \n" +
+	"\vapplication\x18\x12 \x01(\tR\vapplication\x12!\n" +
+	"\fabort_effect\x18\x13 \x01(\tR\vabortEffect\x12\x1d\n" +
+	"\n" +
+	"can_manage\x18\x14 \x01(\bR\tcanManage\x12#\n" +
+	"\rgroup_deleted\x18\x15 \x01(\bR\fgroupDeleted\x1a\xa5\x01\n" +
 	"\x04Wave\x12;\n" +
 	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x12\x17\n" +
 	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12 \n" +
 	"\fsoak_left_ms\x18\x03 \x01(\rR\n" +
 	"soakLeftMs\x12%\n" +
-	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1aj\n" +
+	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1a\x84\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
-	"\achanged\x18\x04 \x01(\bR\achanged\"\x89\a\n" +
+	"\achanged\x18\x04 \x01(\bR\achanged\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\"\x89\a\n" +
 	"\x04Diff\x12#\n" +
 	"\raccount_count\x18\x01 \x01(\rR\faccountCount\x12>\n" +
 	"\tresources\x18\x02 \x03(\v2 .fairlead.admin.v1.Diff.ResourceR\tresources\x12+\n" +
@@ -12110,12 +12264,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\aeffects\x18\x02 \x03(\v25.fairlead.admin.v1.AbortRolloutsResponse.EffectsEntryR\aeffects\x1a:\n" +
 	"\fEffectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
 	"\x16RollBackRolloutRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12#\n" +
-	"\rallow_partial\x18\x04 \x01(\bR\fallowPartial\"O\n" +
+	"\rallow_partial\x18\x04 \x01(\bR\fallowPartial\x12\x17\n" +
+	"\ano_wait\x18\x05 \x01(\bR\x06noWait\"O\n" +
 	"\x17RollBackRolloutResponse\x124\n" +
 	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xb3\x04\n" +
 	"\bRollback\x12\x14\n" +
@@ -12139,7 +12294,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12(\n" +
 	"\x10from_earlier_run\x18\x06 \x01(\bR\x0efromEarlierRun\"\x16\n" +
 	"\x14ReleaseGroupsRequest\"\x17\n" +
-	"\x15ReleaseGroupsResponse\"\xbf\x05\n" +
+	"\x15ReleaseGroupsResponse\"\xf8\x06\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x05waves\x18\x02 \x03(\v2\x1d.fairlead.admin.v1.Group.WaveR\x05waves\x12\x18\n" +
@@ -12150,7 +12305,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x120\n" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x121\n" +
 	"\x04last\x18\a \x01(\v2\x1d.fairlead.admin.v1.Group.LastR\x04last\x12!\n" +
-	"\fwave_problem\x18\b \x01(\tR\vwaveProblem\x1a\xb0\x02\n" +
+	"\fwave_problem\x18\b \x01(\tR\vwaveProblem\x121\n" +
+	"\x14effective_definition\x18\f \x01(\tR\x13effectiveDefinition\x12\x1d\n" +
+	"\n" +
+	"can_manage\x18\r \x01(\bR\tcanManage\x12\x16\n" +
+	"\x06freeze\x18\x0e \x01(\tR\x06freeze\x1a\xff\x02\n" +
 	"\x04Last\x12\x12\n" +
 	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -12158,7 +12317,11 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05began\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05began\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12G\n" +
 	"\baccounts\x18\x06 \x03(\v2+.fairlead.admin.v1.Group.Last.AccountsEntryR\baccounts\x12\x1a\n" +
-	"\brollback\x18\a \x01(\tR\brollback\x1a;\n" +
+	"\brollback\x18\a \x01(\tR\brollback\x12\x0e\n" +
+	"\x02id\x18\b \x01(\tR\x02id\x12\x16\n" +
+	"\x06reason\x18\t \x01(\tR\x06reason\x12%\n" +
+	"\x0erollback_state\x18\n" +
+	" \x01(\tR\rrollbackState\x1a;\n" +
 	"\rAccountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +
