@@ -85,6 +85,11 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$
+            # Pure packages with the states and the wording that the CLI also uses.
+            - github.com/fairlead/fairlead/bridge/internal/operations/group/diff$
+            - github.com/fairlead/fairlead/bridge/internal/operations/group/rollback$
+            - github.com/fairlead/fairlead/bridge/internal/operations/group/rollout$
+            - github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
         operations:

@@ -87,8 +87,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	}
 	handlers := adminHandlers{
 		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
-		Auditor:       audit,
-		StatusHandler: b.newStatusAPI(),
+		Auditor:         audit,
+		StatusHandler:   b.newStatusAPI(),
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
 		ApplicationsHandler: b.newViewsAPI(),
@@ -164,6 +164,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 				NoAgentReason: func(account, zone string) string {
 					return dynamic.CheckPlacement(account, zone, b.dynamicAccounts.Agents())
 				},
+				DeckURL:   b.cfg.Deck.URL,
 				Encrypter: b.keyring,
 				Log:       b.log,
 			}, backend).Handler()

@@ -36,6 +36,7 @@ type Config struct {
 	Cache      Cache
 	Accounts   Accounts
 	Fiat       Fiat
+	Deck       Deck
 	Operations Operations
 	Health     Health
 	Log        Log
@@ -101,6 +102,11 @@ type PluginTLS struct {
 	// certificate must have a name that matches a pattern in ClientNames.
 	ClientCAFile, ClientCRLFile string
 	ClientNames                 []string
+}
+
+// Deck describes Spinnaker's user interface, to which the console links.
+type Deck struct {
+	URL string
 }
 
 // Admin configures the endpoint for users and health probes.

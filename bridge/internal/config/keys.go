@@ -283,6 +283,8 @@ var keys = []Key{
 		"How operations are assigned to an account's agents: `failover` or `distributed`. " +
 			"See [operations](operations.md#load-balancing).",
 		func(c *Config) any { return &c.Operations.Mode }},
+	{"deck.url", "", "URL at which users open Deck, such as `https://spinnaker.example.com`. The console links rollouts to their pipeline executions there.",
+		func(c *Config) any { return &c.Deck.URL }},
 	{"fiat.url", "", "URL of Fiat, such as `http://spin-fiat:7003`. " +
 		"The bridge triggers a role sync when accounts or their permissions change. " +
 		"See [permissions](accounts.md#permissions).",

@@ -39,6 +39,21 @@ func (c *Config) validateAgentImage() (problems []error) {
 	return problems
 }
 
+// validate returns an error unless the URL is empty or can be the base of a link.
+func (d Deck) validate() []error {
+	const fix = "must be an http or https URL without a query or a fragment, such as https://spinnaker.example.com"
+	switch u, err := url.Parse(d.URL); {
+	case d.URL == "":
+		return nil
+	case strings.Contains(d.URL, "@"): // The error omits the value, which may contain a password.
+		return []error{errors.New("deck.url: must not contain credentials, because every console user sees the URL")}
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+		strings.ContainsAny(d.URL, "?#"):
+		return []error{fmt.Errorf("deck.url: invalid value %q: %s", d.URL, fix)}
+	}
+	return nil
+}
+
 // validate returns an error for each invalid setting. Each error names the key and explains how to fix it.
 func (c *Config) validate() (problems []error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
@@ -77,6 +92,7 @@ func (c *Config) validate() (problems []error) {
 		}
 	}
 	problems = append(problems, c.validateAgentImage()...)
+	problems = append(problems, c.Deck.validate()...)
 	problems = append(problems, c.validateIdentity()...)
 	if n := c.Database.MaxConnections; n < 8 || n > 1000 {
 		addProblem("database.maxConnections: invalid value %d: must be between 8 and 1000", n)

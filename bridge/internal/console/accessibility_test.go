@@ -26,7 +26,8 @@ func TestPages_PassAccessibilityChecks(t *testing.T) {
 		b.setColorScheme(scheme)
 		for _, path := range []string{"/console/", "/console/accounts", "/console/accounts/prod",
 			"/console/accounts/prod/release", "/console/applications", "/console/applications/storefront",
-			"/console/groups", "/console/groups/everywhere", "/console/set-group",
+			"/console/groups", "/console/groups/everywhere", "/console/rollouts", "/console/rollouts/1?cluster=broken",
+			"/console/set-group",
 			"/console/operations", "/console/operations/00000000", "/console/join", "/console/join/kubeconfig",
 			"/console/nowhere", "/console/login"} {
 			b.open(path)

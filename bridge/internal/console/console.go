@@ -53,6 +53,8 @@ type Options struct {
 	NoAgentReason func(account, zone string) string
 	Encrypter     Encrypter
 	Log           *slog.Logger
+	// DeckURL is the address of Deck. It may be empty.
+	DeckURL string
 }
 
 // Console renders and serves the pages.
@@ -75,7 +77,7 @@ func New(opts Options, backend admin.ConsoleBackend) *Console {
 		name = strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
 		if name != "layout" && name != "partials" {
 			c.pageTemplates[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).
-				ParseFS(embeddedFiles,
+				ParseFS(embeddedFiles, "templates/shared/*.html",
 					"templates/layout.html", "templates/partials.html", "templates/"+name+".html"))
 		}
 	}
@@ -126,6 +128,12 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"GET groups/{name}/delete":      c.handleConfirmDeleteGroup,
 		"POST groups/{name}/sync":       c.handleSync,
 		"POST groups/{name}/delete":     c.handleDeleteGroup,
+		"GET rollouts":                  c.handleRollouts,
+		"GET rollouts/{id}":             c.handleRollout,
+		"GET rollouts/{id}/abort":       c.handleConfirmAbort,
+		"POST rollouts/{id}/abort":      c.handleAbort,
+		"GET rollouts/{id}/rollback":    c.handleConfirmRollback,
+		"POST rollouts/{id}/rollback":   c.handleRollback,
 		"GET set-group":                 c.handleGroupForm,
 		"POST set-group":                c.handleSetGroup,
 		"GET join":                      c.handleJoinForm,

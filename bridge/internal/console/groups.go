@@ -1,18 +1,30 @@
 package console
 
 import (
-	"context"
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
+	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
+	"github.com/fairlead/fairlead/internal/humantime"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
+// maxGroupRollouts limits the rollouts that a group's page lists.
+const maxGroupRollouts = 5
+
 // groupsPage is the template data for the group list.
 type groupsPage struct {
-	Groups []*adminv1.Group
+	Groups []groupSummary
 	// CircuitBreakerReason explains why the circuit breaker blocks changes to all groups. It is empty if changes are
 	// allowed.
 	CircuitBreakerReason string
@@ -20,31 +32,63 @@ type groupsPage struct {
 	CanCreate bool
 }
 
+// groupSummary is the template data that every view of a group needs.
+type groupSummary struct {
+	*adminv1.Group
+
+	MemberCount int
+	// LastRollout has only the members that failed. It is nil if the group has no recent rollout.
+	LastRollout *rolloutSummary
+}
+
+func summarizeGroup(g *adminv1.Group) groupSummary {
+	s := groupSummary{Group: g}
+	for _, wave := range g.GetWaves() {
+		s.MemberCount += len(wave.GetAccounts())
+	}
+	if last := g.GetLast(); last != nil {
+		r := &adminv1.Rollout{Id: last.GetId(), Verb: last.GetVerb(), Target: last.GetTarget(), User: last.GetUser(),
+			Started: last.GetBegan(), State: last.GetState(), Reason: last.GetReason()}
+		if last.GetRollbackState() != "" {
+			r.Rollback = &adminv1.Rollback{State: last.GetRollbackState(), Summary: last.GetRollback()}
+		}
+		for _, name := range slices.Sorted(maps.Keys(last.GetAccounts())) {
+			if reason := last.GetAccounts()[name]; reason != "" {
+				r.WithoutWave = append(r.WithoutWave,
+					&adminv1.Rollout_Member{Account: name, State: string(rollout.Failed), Reason: reason})
+			}
+		}
+		s.LastRollout = new(summarizeRollout(r))
+	}
+	return s
+}
+
 func (c *Console) handleGroups(req *pageRequest) error {
 	r, err := c.api.ListGroups(req.Context(), connect.NewRequest(&adminv1.ListGroupsRequest{}))
 	if err != nil {
 		return err
 	}
-	return c.render(req, http.StatusOK, "groups", page{Title: "Groups", ActiveTab: "groups",
-		Body: groupsPage{r.Msg.GetGroups(), r.Msg.GetStopped(), canEditGroups(req)}})
+	p := groupsPage{CircuitBreakerReason: r.Msg.GetStopped(), CanCreate: canEditGroups(req)}
+	for _, g := range r.Msg.GetGroups() {
+		p.Groups = append(p.Groups, summarizeGroup(g))
+	}
+	return c.render(req, http.StatusOK, "groups", page{Title: "Groups", ActiveTab: "groups", Body: p})
 }
 
 // groupPage is the template data for a group.
 type groupPage struct {
-	*adminv1.Group
+	groupSummary
 
-	Members []groupMember
-	// CanEdit is true if the user is allowed to sync and edit groups. Groups that are defined in the bridge
-	// configuration cannot be edited in any case.
-	CanEdit bool
-}
-
-// groupMember is an account and its wave.
-type groupMember struct {
-	Name string
-	Wave int
-	// LastRolloutStatus is the account's result in the group's last rollout.
-	LastRolloutStatus string
+	CircuitBreakerReason string
+	Settings             groupspec.Definition
+	YAML                 string
+	// Steps has the members of each wave, with their states in the last rollout. Counts counts these states.
+	Steps  []rolloutStep
+	Counts []markCount
+	// History is empty if HistoryError is set. The rest of the page works without the database.
+	History      rolloutTable
+	HistoryError string
+	HistoryURL   string
 }
 
 func (c *Console) handleGroup(req *pageRequest) error {
@@ -52,53 +96,69 @@ func (c *Console) handleGroup(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	for _, g := range r.Msg.GetGroups() {
-		if g.GetName() != req.PathValue("name") {
-			continue
-		}
-		p := groupPage{Group: g, CanEdit: canEditGroups(req)}
-		members := c.lastRolloutMembers(req.Context(), g)
-		for i, wave := range g.GetWaves() {
-			for _, account := range wave.GetAccounts() {
-				p.Members = append(p.Members, groupMember{account, i + 1, memberStatus(members, account)})
-			}
-		}
-		return c.render(req, http.StatusOK, "group", page{Title: g.GetName(), ActiveTab: "groups", Body: p})
+	name := req.PathValue("name")
+	i := slices.IndexFunc(r.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetName() == name })
+	if i < 0 {
+		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
-	return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", req.PathValue("name")))
+	p := groupPage{groupSummary: summarizeGroup(r.Msg.GetGroups()[i]), CircuitBreakerReason: r.Msg.GetStopped(),
+		HistoryURL: rolloutsURL(name, "", "")}
+	if err := p.setDefinition(); err != nil {
+		return fmt.Errorf("cannot read the definition of group %q: %w", name, err)
+	}
+	var last *adminv1.Rollout
+	history, err := c.api.ListRollouts(req.Context(),
+		connect.NewRequest(&adminv1.ListRolloutsRequest{Group: name, Limit: maxGroupRollouts}))
+	if err != nil {
+		p.HistoryError = errorMessage(err)
+	} else if rollouts := history.Msg.GetRollouts(); len(rollouts) > 0 {
+		p.History.Rows, last = summarizeRollouts(rollouts), rollouts[0]
+	}
+	p.setMembers(last)
+	return c.render(req, http.StatusOK, "group", page{Title: name, ActiveTab: "groups", Body: p})
 }
 
-// lastRolloutMembers returns the members of a group's newest rollout, keyed by account name. It returns nil if the
-// group has no rollout or the rollout cannot be read.
-func (c *Console) lastRolloutMembers(ctx context.Context, g *adminv1.Group) map[string]*adminv1.Rollout_Member {
-	if g.GetLast() == nil {
-		return nil
+func (p *groupPage) setDefinition() error {
+	definition := []byte(p.GetEffectiveDefinition())
+	if err := json.Unmarshal(definition, &p.Settings); err != nil {
+		return err
 	}
-	r, err := c.api.ListRollouts(ctx, connect.NewRequest(&adminv1.ListRolloutsRequest{Group: g.GetName(), Limit: 1}))
-	if err != nil || len(r.Msg.GetRollouts()) == 0 {
-		return nil // Ignore the error: the rest of the page works without the database.
-	}
-	last, members := r.Msg.GetRollouts()[0], map[string]*adminv1.Rollout_Member{}
-	for _, wave := range append(last.GetWaves(), &adminv1.Rollout_Wave{Members: last.GetWithoutWave()}) {
-		for _, m := range wave.GetMembers() {
-			members[m.GetAccount()] = m
-		}
-	}
-	return members
+	text, err := yaml.JSONToYAML(definition)
+	p.YAML = string(text)
+	return err
 }
 
-// memberStatus describes an account's state in the last rollout of its group.
-func memberStatus(members map[string]*adminv1.Rollout_Member, account string) string {
-	m := members[account]
-	switch state := m.GetState(); {
-	case members == nil:
-		return ""
-	case m == nil || state == "pending":
-		return "Not updated"
-	case state == "healthy" || state == "applied":
-		return "Updated"
-	case m.GetReason() == "":
-		return stateLabel(m.GetState())
+// setMembers builds a band for each wave. last is the group's newest rollout, or nil.
+func (p *groupPage) setMembers(last *adminv1.Rollout) {
+	absent := stateMark{shapeWaiting, "Not in the last rollout"}
+	if last == nil {
+		absent.Label = "No rollout data"
 	}
-	return stateLabel(m.GetState()) + ": " + m.GetReason()
+	lastMarks, marks := latestMarks(last), map[string]stateMark{}
+	for i, wave := range p.GetWaves() {
+		step := rolloutStep{ID: waveStepID(i), Title: fmt.Sprint("Wave ", i+1),
+			Summary: pluralize(len(wave.GetAccounts()), "cluster")}
+		var cells []clusterCell
+		for _, name := range wave.GetAccounts() {
+			marks[name] = cmp.Or(lastMarks[name], absent)
+			cells = append(cells, clusterCell{stateMark: marks[name], Name: name, URL: pagePath("accounts", name)})
+		}
+		step.Cells = newCellList("Clusters in "+strings.ToLower(step.Title), cells)
+		step.Cells.InPlace = false
+		settings := describeConcurrency(wave.GetMaxConcurrent(), len(cells))
+		if soak := rolloutview.Milliseconds(wave.GetSoakMs()); soak > 0 {
+			settings = append(settings, "soak "+humantime.Format(soak))
+		}
+		step.Settings = strings.Join(settings, " · ")
+		p.Steps = append(p.Steps, step)
+	}
+	if last != nil {
+		p.Counts = countMarks(marks)
+	}
+}
+
+// DefaultHealthTimeouts describes the health timeouts of a group that does not set them.
+func (groupPage) DefaultHealthTimeouts() string {
+	spec := groupspec.Default()
+	return fmt.Sprintf("%s (%s in the last wave)", humantime.Format(spec.Settle), humantime.Format(spec.LastWaveSettle))
 }

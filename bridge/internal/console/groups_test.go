@@ -30,11 +30,12 @@ func TestGroupPage_ShowsLastRollout(t *testing.T) {
 	f.addGroup()
 	operator, viewer := f.logIn(f.adminToken()), f.logIn(f.createToken("viewer", ""))
 	if _, text := viewer.get("/console/groups"); !strings.Contains(text, "everywhere") ||
-		!strings.Contains(text, "apply shop/ConfigMap settings") || !strings.Contains(text, "Partial") {
+		!strings.Contains(text, "Apply shop/ConfigMap settings") || !strings.Contains(text, "Partial") {
 		t.Error(text)
 	}
 	_, text := viewer.get("/console/groups/everywhere")
-	for _, want := range []string{">Updated<", ">Not updated<", "&lt;script&gt;", "by ada"} {
+	for _, want := range []string{`title="prod: Applied"`, `title="broken: Failed"`,
+		`title="late: Not in the last rollout"`, ">ada<", `href="/console/rollouts/1"`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is not in\n%s", want, text)
 		}

@@ -29,8 +29,7 @@ func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
  {"name":"prod","wave":1,"phase":"progressing","reason":"0 of 1 replicas are available"},
  {"name":"late","phase":"skipped","reason":"disconnected"}]}}`)
 	_, text := f.logIn(f.adminToken()).get("/console/groups/everywhere")
-	if strings.Contains(text, ">Updated<") || !strings.Contains(text, "Progressing: 0 of 1 replicas") ||
-		!strings.Contains(text, "Skipped: disconnected") {
+	if !strings.Contains(text, "prod: Progressing") || !strings.Contains(text, "late: Skipped") {
 		t.Errorf("want a progressing and a skipped member in\n%s", text)
 	}
 }

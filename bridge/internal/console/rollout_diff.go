@@ -1,0 +1,89 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// maxOpenDiffResources is the number of resources whose changes are always visible. The user opens the others.
+const maxOpenDiffResources = 3
+
+// rolloutDiff is the template data for what a rollout changes.
+type rolloutDiff struct {
+	Resources []rolloutDiffResource
+	// Unchanged names the resources that are the same in every cluster.
+	Unchanged    []string
+	OmittedCount int
+	NotCompared  []rolloutDiffVariant
+}
+
+type rolloutDiffResource struct {
+	Name     string
+	IsOpen   bool
+	Variants []rolloutDiffVariant
+}
+
+// SplitPath returns the parts of a field's path, between which a line may break.
+func (rolloutDiffResource) SplitPath(path string) []string { return strings.SplitAfter(path, ".") }
+
+// rolloutDiffVariant is a result that clusters share.
+type rolloutDiffVariant struct {
+	diff.Variant
+
+	// Outliers names the clusters, unless they are the majority.
+	Outliers string
+}
+
+// newRolloutDiff returns nil if the rollout has no diff.
+func newRolloutDiff(message *adminv1.Diff) *rolloutDiff {
+	if message == nil {
+		return nil
+	}
+	report := diff.FromProto(message)
+	d := &rolloutDiff{OmittedCount: report.OmittedResources}
+	for _, resource := range report.Resources {
+		if resource.IsUnchanged() {
+			d.Unchanged = append(d.Unchanged, diff.FormatRef(resource.Ref))
+			continue
+		}
+		view := rolloutDiffResource{Name: diff.FormatRef(resource.Ref), IsOpen: len(d.Resources) < maxOpenDiffResources}
+		for _, v := range resource.Variants {
+			variant := rolloutDiffVariant{Variant: v}
+			if !report.IsMajority(v) {
+				variant.Outliers = nameVariantAccounts(v)
+			}
+			view.Variants = append(view.Variants, variant)
+		}
+		d.Resources = append(d.Resources, view)
+	}
+	for _, v := range report.NotCompared {
+		d.NotCompared = append(d.NotCompared, rolloutDiffVariant{v, nameVariantAccounts(v)})
+	}
+	return d
+}
+
+func nameVariantAccounts(v diff.Variant) string {
+	names := v.Accounts[:min(len(v.Accounts), maxReasonNames)]
+	if v.AccountCount > len(names) {
+		return fmt.Sprintf("%s and %s more", strings.Join(names, ", "), formatNumber(v.AccountCount-len(names)))
+	}
+	return strings.Join(names, ", ")
+}
+
+// describeImageChange returns the first image that a rollout changes, such as "image 2.4.0 → 2.4.1", or "". It tells
+// the rollouts of one workload apart.
+func describeImageChange(message *adminv1.Diff) string {
+	for _, resource := range diff.FromProto(message).Resources {
+		for _, v := range resource.Variants {
+			for _, change := range v.Changes {
+				if strings.HasSuffix(change.Path, ".image") && change.Type == diff.FieldChanged {
+					return change.String()
+				}
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,225 @@
+package console_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"connectrpc.com/connect"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// fakeFleet is a real bridge that runs real rollouts of the group "shops". A fake agent serves the members, each of
+// which holds one Deployment.
+type fakeFleet struct {
+	*fixture
+
+	mu sync.Mutex
+	// deployments has the Deployment of each account.
+	deployments map[string][]byte
+	// isReady reports whether the pods in an account are ready with the given Deployment. Nil means that all are.
+	isReady func(account, deployment string) bool
+}
+
+// newFakeFleet creates the group with the given settings, which are JSON fields.
+func newFakeFleet(t *testing.T, settings string, accounts ...string) *fakeFleet {
+	t.Helper()
+	d := storetest.Start(t).NewDatabase(t)
+	c := bridgetest.NewConfig(t, d.DSN)
+	c.Deck.URL = "https://spinnaker.example.com/"
+	f := &fakeFleet{fixture: &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}, deployments: map[string][]byte{}}
+	f.WaitForReady()
+	f.ConnectAgent(bridgetest.NewHello("agent", accounts...)).HandleOperations(f.handle)
+	f.WaitFor("the accounts are connected", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		return strings.Count(body, `"connected"`) == len(accounts)
+	})
+	f.setGroup(settings)
+	return f
+}
+
+func (f *fakeFleet) setGroup(settings string) {
+	f.t.Helper()
+	definition := `{"name":"shops","accounts":["shop-*"],` + settings + `}`
+	code, body := f.Post("/fairlead.admin.v1.AdminService/SetGroup", fmt.Sprintf(`{"definition":%q}`, definition))
+	if code != http.StatusOK {
+		f.t.Fatal(code, body)
+	}
+}
+
+func (f *fakeFleet) setReady(isReady func(account, deployment string) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.isReady = isReady
+}
+
+func (f *fakeFleet) setDeployment(account, deployment string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.deployments[account] = []byte(deployment)
+}
+
+func (f *fakeFleet) handle(start *linkv1.Start) (string, *linkv1.Failure) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	account, op := start.GetAccount(), start.GetOperation()
+	isDryRun, content := op.GetRehearsal() != nil, f.deployments[account]
+	if isDryRun {
+		op = op.GetRehearsal().GetOperation()
+	}
+	var err error
+	switch {
+	case op.GetList() != nil:
+		return `{"kind":"List","items":[]}`, nil
+	case op.GetApply() != nil:
+		content = op.GetApply().GetManifests()
+	case content == nil:
+		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "NotFound", Code: 404}
+	case op.GetPatch() != nil:
+		content, err = jsonpatch.MergePatch(content, op.GetPatch().GetPatch())
+	}
+	object, decodeErr := plan.Decode(content)
+	if err := errors.Join(err, decodeErr); err != nil {
+		f.t.Errorf("the fake agent cannot run %v: %v", op, err)
+		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Invalid", Code: 422}
+	}
+	if !isDryRun {
+		f.deployments[account] = content
+	}
+	replicas := object.NestedObject("spec")["replicas"]
+	ready := replicas
+	if f.isReady != nil && !f.isReady(account, string(content)) {
+		ready = 0
+	}
+	metadata := object.NestedObject("metadata")
+	metadata["uid"], metadata["generation"] = account, 1
+	metadata["resourceVersion"] = fmt.Sprint(crc32.ChecksumIEEE(f.deployments[account]))
+	object["status"] = map[string]any{"observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
+		"readyReplicas": ready, "availableReplicas": ready}
+	live, _ := json.Marshal(object) // The object was just decoded.
+	return string(live), nil
+}
+
+func checkoutDeployment(version string, replicas int, memory string) string {
+	return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"checkout","namespace":"shop"},
+ "spec":{"replicas":%d,"template":{"spec":{"containers":[{"name":"app","image":"registry.example.com/checkout:%s",
+ "resources":{"limits":{"memory":%q}}}]}}}}`, replicas, version, memory)
+}
+
+// executionOf returns the ID of the pipeline execution that starts a rollout.
+func executionOf(id string) string { return "01K8ZQ4T7M2XW9" + strings.ToUpper(id[:min(len(id), 12)]) }
+
+// deploy starts a rollout as the plugin does for a pipeline, and returns when the rollout is in the journal. The
+// channel receives the rollout's error message, which is empty after a success.
+func (f *fakeFleet) deploy(id, manifest string) <-chan string {
+	f.t.Helper()
+	secret, err := os.ReadFile(f.Config.Plugin.SecretFile)
+	must.NoError(f.t, err)
+	request := connect.NewRequest(&clouddriverv1.RolloutRequest{
+		Id: id, Account: "shops", Operation: "KubernetesDeployManifestOperation", User: "release@example.com",
+		Application: "checkout", Execution: executionOf(id) + ":stage:task", Task: id,
+		Commands: []*clouddriverv1.RolloutRequest_Command{
+			{Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest)},
+		},
+		Plans: []*clouddriverv1.RolloutRequest_Plan{{Commands: []uint32{0}}},
+	})
+	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
+	client := clouddriverv1connect.NewClouddriverServiceClient(
+		&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+f.Config.Plugin.Address,
+		connect.WithProtoJSON())
+	stream, err := client.Rollout(f.t.Context(), request)
+	must.NoError(f.t, err)
+	for stream.Receive() && !stream.Msg().GetRecorded() {
+		if stream.Msg().GetEnd() != nil {
+			f.t.Fatalf("the rollout did not start: %v", stream.Msg())
+		}
+	}
+	result := make(chan string, 1)
+	var reader sync.WaitGroup
+	f.t.Cleanup(reader.Wait)
+	reader.Go(func() {
+		defer stream.Close()
+		for stream.Receive() && stream.Msg().GetResult() == nil {
+			continue
+		}
+		if stream.Msg().GetResult() == nil {
+			result <- fmt.Sprint("no result: ", stream.Err())
+			return
+		}
+		result <- stream.Msg().GetResult().GetError()
+	})
+	return result
+}
+
+// mustDeploy runs a rollout that must succeed.
+func (f *fakeFleet) mustDeploy(id, manifest string) {
+	f.t.Helper()
+	if message := <-f.deploy(id, manifest); message != "" {
+		f.t.Fatal(message)
+	}
+}
+
+// recordFakeRollout stores a rollout in the journal, as another bridge would.
+func (f *fixture) recordFakeRollout(id, group string, state rollout.State) {
+	f.t.Helper()
+	summary, err := json.Marshal(map[string]any{"rollout": state})
+	must.NoError(f.t, err)
+	f.db.Exec(f.t, `DELETE FROM fairlead_group_change WHERE id = ?`, id)
+	must.NoError(f.t, f.db.Open(f.t).CreateRollout(f.t.Context(), store.Rollout{
+		ID: id, Group: group, Verb: "deploy", Target: "shop/Deployment checkout", Owner: "other", Bridge: "other",
+		User: "release@example.com", State: string(state.Outcome), Plan: string(summary), EncryptedCommand: []byte{},
+	}))
+	// A heartbeat in the future keeps the rollout alive however slow the test is.
+	f.db.Exec(f.t, `UPDATE fairlead_group_change SET seen = seen + 3600000 WHERE id = ? AND state = 'running'`, id)
+}
+
+// awaitText refreshes a live page in place, as its timer would, until an element contains every text.
+func (b *browser) awaitText(selector string, texts ...string) {
+	b.t.Helper()
+	wanted, err := json.Marshal(texts)
+	must.NoError(b.t, err)
+	// A new refresh cancels the previous one, so start it only after a response has arrived.
+	b.waitFor(fmt.Sprintf(`(() => {
+		const text = document.querySelector(%q)?.innerText.replace(/\s+/g, " ") ?? "";
+		if (%s.every((wanted) => text.includes(wanted))) return true;
+		const responses = performance.getEntriesByType("resource").length;
+		if (window.refreshedAt !== responses && !(performance.now() < window.nextRefresh)) {
+			[window.refreshedAt, window.nextRefresh] = [responses, performance.now() + 400];
+			document.dispatchEvent(new Event("visibilitychange"));
+		}
+		return false;
+	})()`, selector, wanted))
+}
+
+// expectPage requests a page and checks its status and HTML. A text that starts with "!" must not be in the page.
+func (r *httpClient) expectPage(method, path string, wantCode int, texts ...string) {
+	r.t.Helper()
+	path, form, _ := strings.Cut(path, " ")
+	code, page := r.send(method, path, form,
+		http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Sec-Fetch-Site": {"same-origin"}})
+	_, page, _ = strings.Cut(page, "<main")
+	if code != wantCode {
+		r.t.Errorf("%s %s: got status %d, want %d: %.2000s", method, path, code, wantCode, page)
+	}
+	for _, text := range texts {
+		if text, isForbidden := strings.CutPrefix(text, "!"); strings.Contains(page, text) == isForbidden {
+			r.t.Errorf("%s %s: the page contains %q: %t: %.2000s", method, path, text, isForbidden, page)
+		}
+	}
+}
