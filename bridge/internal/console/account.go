@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -18,7 +19,13 @@ type accountPage struct {
 	*adminv1.Account
 
 	Findings []*adminv1.Finding
-	Actions  []accountAction
+	// Attention lists the rollouts and applications that need attention in this account.
+	Attention attention
+	Actions   []accountAction
+	// CanFreeze is true if the user may freeze the account.
+	CanFreeze bool
+	// CanViewApplications is false for an account manager outside its own accounts.
+	CanViewApplications bool
 	// Agents are the agents that serve the account, or that last served it.
 	Agents []*adminv1.Agent
 	// APIServerHost is the host of the API server. CAFingerprint is a prefix of the fingerprint of the API server's CA.
@@ -33,6 +40,11 @@ type accountPage struct {
 	Operations                      []*adminv1.Operation
 	AuditEntries                    []*adminv1.AuditEntry
 	LoadErrors                      map[string]string
+}
+
+// HasNoIssues reports whether all sources were read and none has a problem.
+func (p accountPage) HasNoIssues() bool {
+	return len(p.Findings) == 0 && len(p.LoadErrors) == 0 && p.Attention.CSSClass() == "good"
 }
 
 // permission is a Spinnaker permission and the roles that have it.
@@ -50,10 +62,16 @@ func (c *Console) handleAccount(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	p := accountPage{Account: r.Msg.GetAccount(), Findings: r.Msg.GetFindings()}
-	p.Account.Findings = p.Findings
+	p := accountPage{Account: r.Msg.GetAccount(), CanFreeze: req.user.CanManage(name),
+		CanViewApplications: req.user.Role != identity.RoleAccountManager || req.user.Allows(name)}
+	p.Account.Findings = r.Msg.GetFindings()
+	p.Findings = accountFindings(p.Account)
+	var problems *adminv1.ListGroupProblemsResponse
+	var applications *adminv1.ListApplicationHealthResponse
 	p.parseDeclaration(r.Msg.GetDeclaration())
 	p.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
+		"problems":     loadInto(&problems, c.api.ListGroupProblems, &adminv1.ListGroupProblemsRequest{Account: name}),
+		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest(name)),
 		"agents": func(ctx context.Context) error {
 			r, err := c.api.ListAgents(ctx, connect.NewRequest(&adminv1.ListAgentsRequest{}))
 			if err == nil {
@@ -80,7 +98,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 		},
 		"operations": func(ctx context.Context) error {
 			r, err := c.api.ListOperations(ctx,
-				connect.NewRequest(&adminv1.ListOperationsRequest{Account: name, Limit: 10}))
+				connect.NewRequest(&adminv1.ListOperationsRequest{Account: name, Mutations: true, Limit: 10}))
 			if err == nil {
 				p.Operations = r.Msg.GetOperations()
 			}
@@ -94,6 +112,11 @@ func (c *Console) handleAccount(req *pageRequest) error {
 			return err
 		},
 	})
+	p.Attention = attention{rolloutAttention(problems, p.LoadErrors["problems"]),
+		applicationAttention(applications, name, p.LoadErrors["applications"])}
+	if !p.CanViewApplications {
+		p.Attention[1].Warning = "Application health is available only for the accounts that you manage."
+	}
 	p.Actions = availableActions(req.user, &p)
 	return c.render(req, http.StatusOK, "account",
 		page{Title: name, ActiveTab: "accounts", SuccessMessage: actionSuccessMessage(req, name), Body: p})

@@ -100,6 +100,7 @@ type accountsPage struct {
 
 	Accounts            []*adminv1.Account
 	HealthFilterOptions []string
+	CanAddAccounts      bool
 }
 
 // accountsSnapshot is a cached list of all accounts.
@@ -129,18 +130,17 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	p := accountsPage{table: req.newTable()}
-	for _, h := range accounthealth.All() {
-		p.HealthFilterOptions = append(p.HealthFilterOptions, string(h))
-	}
+	p := accountsPage{table: req.newTable(), HealthFilterOptions: healthFilters(),
+		CanAddAccounts: canAddAccounts(req.user)}
 	if state := p.QueryParam("state"); state != "" && state != "unwell" && !slices.Contains(p.HealthFilterOptions,
 		state) {
 		// Older links filter by the API's state, such as "stale".
 		p.HealthFilterOptions = append(p.HealthFilterOptions, state)
 	}
 	words := strings.Fields(strings.ToLower(p.QueryParam("q")))
+	state, cause := p.QueryParam("state"), p.QueryParam("cause")
 	matching := slices.DeleteFunc(slices.Clone(all), func(a *adminv1.Account) bool {
-		return !matchesState(a, p.QueryParam("state")) || !matchesSearch(a, words)
+		return !matchesState(a, state) || cause != "" && accountCause(a) != cause || !matchesSearch(a, words)
 	})
 	sortAccounts(matching, p.QueryParam("sort"))
 	p.Accounts = limitRows(&p.table, matching, len(all))
@@ -148,21 +148,40 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 		page{Title: "Accounts", ActiveTab: "accounts", SuccessMessage: actionSuccessMessage(req, p.QueryParam("account")), Body: p})
 }
 
+// healthFilters returns the state filters that partition the accounts, the most severe first.
+func healthFilters() []string {
+	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), partlyCachedState,
+		string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Healthy)}
+}
+
+// displayedHealth returns the value of healthFilters that matches an account.
+func displayedHealth(a *adminv1.Account) string {
+	if isPartlyCached(a) {
+		return partlyCachedState
+	}
+	return string(accounthealth.ForAccount(a))
+}
+
 // matchesState reports whether an account matches the state filter. The filter is one of the following:
 //   - "unwell", which matches all accounts that need attention;
-//   - a health value;
+//   - a value of healthFilters;
 //   - a value of the API's state field.
 //
 // Health values take precedence, so that the list agrees with the counts on the Fleet page.
 func matchesState(a *adminv1.Account, state string) bool {
-	health := accounthealth.ForAccount(a)
 	switch {
 	case state == "unwell":
-		return health.NeedsAttention()
-	case slices.Contains(accounthealth.All(), accounthealth.Health(state)):
-		return string(health) == state
+		return displayedHealth(a) != string(accounthealth.Healthy)
+	case slices.Contains(healthFilters(), state):
+		return displayedHealth(a) == state
 	}
 	return state == "" || a.GetState() == state
+}
+
+// compareHealth orders accounts by health, the most severe first.
+func compareHealth(a, b *adminv1.Account) int {
+	all := healthFilters()
+	return slices.Index(all, displayedHealth(a)) - slices.Index(all, displayedHealth(b))
 }
 
 // matchesSearch reports whether every search word occurs in the account's row.
@@ -171,7 +190,7 @@ func matchesSearch(a *adminv1.Account, words []string) bool {
 		return true
 	}
 	connection := strings.ToLower(accounthealth.ConnectionStatus(a))
-	fields := slices.Concat([]string{a.GetName(), string(accounthealth.ForAccount(a)), connection, a.GetState(),
+	fields := slices.Concat([]string{a.GetName(), accountStatus(a).Label, connection, a.GetState(),
 		a.GetAgent(), a.GetServerVersion(), problemSummary(a)}, a.GetBridges(), labelPairs(a.GetLabels()))
 	if a.GetFreeze() != nil {
 		fields = append(fields, string(accounthealth.Frozen)) // A more severe health value can hide Frozen.

@@ -211,6 +211,12 @@ func TestOperationsPage_FiltersAndShowsTimeline(t *testing.T) {
 	f := newFixture(t)
 	f.addOperations()
 	b := f.startBrowser(f.createToken("viewer", ""))
+	for query, wantReads := range map[string]bool{"?reads=1": true, "?verb=get": true, "?changes=1": false, "": false} {
+		b.open("/console/operations" + query)
+		if got := evaluate[bool](b, `document.querySelector("tbody").innerText.includes("get shop/")`); got != wantReads {
+			t.Errorf("%q lists reads: got %t, want %t", query, got, wantReads)
+		}
+	}
 	b.open("/console/operations")
 	b.saveScreenshots("operations")
 	for application, want := range map[string]int{"storefront": 100, "store": 0, "front": 0, "%": 0} {

@@ -248,7 +248,7 @@ func (b *browser) saveScreenshots(name string) {
 	if *screenshotDir == "" {
 		return
 	}
-	for _, width := range []int64{1360, 390} {
+	for _, width := range []int64{1440, 390} {
 		for _, scheme := range []string{"light", "dark"} {
 			b.screenshot(filepath.Join(*screenshotDir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme)), width, 0,
 				scheme, 1)

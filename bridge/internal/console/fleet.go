@@ -6,49 +6,54 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 const (
 	// sectionLoadTimeout is how long a page waits for its optional sections.
 	sectionLoadTimeout = 4 * time.Second
-	// maxAccountCards is the maximum number of account cards on the home page.
-	maxAccountCards = 12
-	// maxRecentChanges limits the changes on the home page, which are selected from the newest maxAuditEntries entries.
-	maxRecentChanges, maxAuditEntries = 12, 200
+	// maxAgentVersions limits the agent versions on the home page.
+	maxAgentVersions = 8
 )
 
 // fleetPage is the template data for the home page.
 type fleetPage struct {
-	AccountCount, UnhealthyAccountCount int
-	HealthCounts                        []healthCount
-	// UnhealthyAccounts are the accounts that need attention, the most severe first.
-	UnhealthyAccounts []*adminv1.Account
-	Charts            []chart
-	AuditEntries      []*adminv1.AuditEntry
-	AgentCount        int
-	OutdatedAgents    []*adminv1.Agent
-	AgentVersions     []versionCount
-	Bridges           []*adminv1.Bridge
+	Attention    attention
+	AccountCount int
+	HealthCounts []healthCount
+	// ApplicationPatterns are the account patterns to which the user's view of application health is limited, if any.
+	ApplicationPatterns []string
+	Rollouts            []*adminv1.Rollout
+	Changes             []recentChange
+	Charts              []chart
+	Agents              agentSummary
+	Bridges             []*adminv1.Bridge
+	CanAddAccounts      bool
 	// LoadErrors maps each section that failed to load to its error message.
 	LoadErrors map[string]string
 }
 
-// UnhealthyBridgeCount returns the number of bridges that report a problem.
-func (f fleetPage) UnhealthyBridgeCount() (n int) {
-	for _, b := range f.Bridges {
-		if len(b.GetProblems()) > 0 {
-			n++
-		}
+// IsIncomplete reports whether any part of the page could not be read completely.
+func (f fleetPage) IsIncomplete() bool {
+	return len(f.LoadErrors) > 0 || f.Attention.IsIncomplete() || f.Agents.Warning != ""
+}
+
+// CSSClass returns the color of the fleet's overall status.
+func (f fleetPage) CSSClass() string {
+	switch class := f.Attention.CSSClass(); {
+	case class != "good":
+		return class
+	case f.IsIncomplete():
+		return "fair"
+	case f.AccountCount == 0:
+		return "none"
 	}
-	return n
+	return "good"
 }
 
 // healthCount is the number of accounts with one health value. CSSClass colors the value.
@@ -57,8 +62,7 @@ type healthCount struct {
 	Count            int
 }
 
-// barSegment is one segment of the health bar, which is 1,000 SVG units wide. CSSClass colors the
-// segment.
+// barSegment is one segment of the health bar, which is 1,000 SVG units wide. CSSClass colors the segment.
 type barSegment struct{ CSSClass, X, Width string }
 
 func barSegments(states []healthCount) (list []barSegment) {
@@ -68,11 +72,21 @@ func barSegments(states []healthCount) (list []barSegment) {
 	}
 	for _, s := range states {
 		// Use a minimum width, so that a segment stays visible even if it represents one account out of 5,000.
-		width := max(1000*float64(s.Count)/float64(total), 4)
+		const minWidth = 4
+		width := minWidth + float64((1000-minWidth*len(states))*s.Count)/float64(total)
 		list = append(list, barSegment{s.CSSClass, formatCoord(x), formatCoord(width)})
 		x += width
 	}
 	return list
+}
+
+// agentSummary counts the agents of all bridges.
+type agentSummary struct {
+	Count, OutdatedCount int
+	// Versions are the most common versions.
+	Versions []versionCount
+	// Warning explains why the counts may be outdated.
+	Warning string
 }
 
 // versionCount is the number of agents that run one version.
@@ -93,7 +107,7 @@ func loadSections(ctx context.Context, loaders map[string]func(context.Context) 
 			if err := load(ctx); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				loadErrors[name] = errorMessage(err)
+				loadErrors[name] = cmp.Or(errorMessage(err), "unknown error")
 			}
 		})
 	}
@@ -101,95 +115,97 @@ func loadSections(ctx context.Context, loaders map[string]func(context.Context) 
 	return loadErrors
 }
 
+// loadInto returns a loader for loadSections that calls an API procedure and stores the response in result.
+func loadInto[Request, Response any](result **Response,
+	call func(context.Context, *connect.Request[Request]) (*connect.Response[Response], error),
+	request *Request) func(context.Context) error {
+	return func(ctx context.Context) error {
+		r, err := call(ctx, connect.NewRequest(request))
+		if err == nil {
+			*result = r.Msg
+		}
+		return err
+	}
+}
+
 func (c *Console) handleFleet(req *pageRequest) error {
-	var f fleetPage
-	var accounts []*adminv1.Account
-	f.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
+	var (
+		accounts     []*adminv1.Account
+		status       *adminv1.GetStatusResponse
+		agents       *adminv1.ListAgentsResponse
+		activity     *adminv1.GetActivityResponse
+		problems     *adminv1.ListGroupProblemsResponse
+		applications *adminv1.ListApplicationHealthResponse
+		rollouts     *adminv1.ListRolloutsResponse
+		audit        *adminv1.ListAuditResponse
+		operations   *adminv1.ListOperationsResponse
+	)
+	const period = uint64(recentChangePeriod / time.Second)
+	failed := loadSections(req.Context(), map[string]func(context.Context) error{
 		"accounts": func(ctx context.Context) (err error) {
 			accounts, err = c.listAccounts(ctx, false)
 			return err
 		},
-		"bridges": func(ctx context.Context) error {
-			r, err := c.api.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
-			if err == nil {
-				f.Bridges = r.Msg.GetBridges()
-			}
-			return err
-		},
-		"agents": func(ctx context.Context) error {
-			r, err := c.api.ListAgents(ctx, connect.NewRequest(&adminv1.ListAgentsRequest{}))
-			if err == nil {
-				f.summarizeAgents(r.Msg.GetAgents())
-			}
-			return err
-		},
-		"activity": func(ctx context.Context) error {
-			r, err := c.api.GetActivity(ctx, connect.NewRequest(&adminv1.GetActivityRequest{}))
-			if err == nil {
-				f.Charts = []chart{cacheLagChart(r.Msg.GetMinutes()), operationsChart(r.Msg.GetMinutes())}
-			}
-			return err
-		},
-		"changes": func(ctx context.Context) error {
-			r, err := c.api.ListAudit(ctx,
-				connect.NewRequest(&adminv1.ListAuditRequest{Limit: maxAuditEntries, SinceSeconds: 3600}))
-			if err == nil {
-				changes := slices.DeleteFunc(r.Msg.GetEntries(), func(e *adminv1.AuditEntry) bool {
-					return e.GetAction() == "authority.show" // This action is audited, but changes nothing.
-				})
-				f.AuditEntries = changes[:min(len(changes), maxRecentChanges)]
-			}
-			return err
-		},
+		"bridges":      loadInto(&status, c.api.GetStatus, &adminv1.GetStatusRequest{}),
+		"agents":       loadInto(&agents, c.api.ListAgents, &adminv1.ListAgentsRequest{}),
+		"activity":     loadInto(&activity, c.api.GetActivity, &adminv1.GetActivityRequest{}),
+		"problems":     loadInto(&problems, c.api.ListGroupProblems, &adminv1.ListGroupProblemsRequest{}),
+		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest("")),
+		"rollouts": loadInto(&rollouts, c.api.ListRollouts,
+			&adminv1.ListRolloutsRequest{AllGroups: true, Limit: maxRecentRollouts}),
+		"audit": loadInto(&audit, c.api.ListAudit,
+			&adminv1.ListAuditRequest{Limit: maxChangeCandidates, SinceSeconds: period}),
+		"operations": loadInto(&operations, c.api.ListOperations,
+			&adminv1.ListOperationsRequest{Mutations: true, Limit: maxChangeCandidates, SinceSeconds: period}),
 	})
-	f.summarizeAccounts(accounts)
+	f := fleetPage{
+		Attention: append(attention{
+			bridgeAttention(status.GetBridges(), failed["bridges"]),
+			rolloutAttention(problems, failed["problems"]),
+			groupAttention(problems),
+			applicationAttention(applications, "", failed["applications"]),
+		}, accountAttention(accounts, failed["accounts"])...),
+		AccountCount: len(accounts), HealthCounts: countByHealth(accounts),
+		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),
+		Rollouts:            rollouts.GetRollouts(), Changes: recentChanges(audit.GetEntries(), operations.GetOperations()),
+		Agents: summarizeAgents(agents), Bridges: status.GetBridges(), CanAddAccounts: canAddAccounts(req.user),
+		LoadErrors: failed,
+	}
+	if activity != nil {
+		f.Charts = []chart{cacheLagChart(activity.GetMinutes()), operationsChart(activity.GetMinutes())}
+	}
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }
 
-func (f *fleetPage) summarizeAccounts(all []*adminv1.Account) {
-	f.AccountCount = len(all)
-	counts := map[accounthealth.Health]int{}
-	for _, a := range all {
-		health := accounthealth.ForAccount(a)
-		counts[health]++
-		if health.NeedsAttention() {
-			f.UnhealthyAccountCount++
-			f.UnhealthyAccounts = append(f.UnhealthyAccounts, a)
+// countByHealth counts accounts with the filters of the account list. It omits the values that no account has.
+func countByHealth(all []*adminv1.Account) (counts []healthCount) {
+	for _, state := range healthFilters() {
+		count := healthCount{Health: state}
+		for _, a := range all {
+			if matchesState(a, state) {
+				count.Count, count.CSSClass = count.Count+1, accountStatus(a).CSSClass
+			}
+		}
+		if count.Count > 0 {
+			counts = append(counts, count)
 		}
 	}
-	slices.SortStableFunc(f.UnhealthyAccounts, compareUrgency)
-	f.UnhealthyAccounts = f.UnhealthyAccounts[:min(len(f.UnhealthyAccounts), maxAccountCards)]
-	for _, health := range accounthealth.All() {
-		if n := counts[health]; n > 0 {
-			f.HealthCounts = append(f.HealthCounts, healthCount{string(health), healthColor(health), n})
-		}
-	}
+	return counts
 }
 
-func (f *fleetPage) summarizeAgents(all []*adminv1.Agent) {
-	f.AgentCount = len(all)
+func summarizeAgents(list *adminv1.ListAgentsResponse) agentSummary {
+	s := agentSummary{Count: len(list.GetAgents()), Warning: list.GetWarning()}
 	versions := map[string]int{}
-	for _, a := range all {
+	for _, a := range list.GetAgents() {
 		versions[cmp.Or(a.GetVersion(), "unknown")]++
-		if a.GetOutdated() != "" {
-			f.OutdatedAgents = append(f.OutdatedAgents, a)
+		if a.GetOutdated() != "" && !a.GetRefused() {
+			s.OutdatedCount++
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
-		f.AgentVersions = append(f.AgentVersions, versionCount{name, versions[name]})
+		s.Versions = append(s.Versions, versionCount{name, versions[name]})
 	}
-	slices.SortStableFunc(f.AgentVersions, func(a, b versionCount) int { return b.AgentCount - a.AgentCount })
-	f.AgentVersions = f.AgentVersions[:min(len(f.AgentVersions), 8)]
-}
-
-// compareHealth orders accounts by health, the most severe first.
-func compareHealth(a, b *adminv1.Account) int {
-	all := accounthealth.All()
-	return slices.Index(all, accounthealth.ForAccount(a)) - slices.Index(all, accounthealth.ForAccount(b))
-}
-
-// compareUrgency orders accounts by health, then by the most recent change.
-func compareUrgency(a, b *adminv1.Account) int {
-	return cmp.Or(compareHealth(a, b), b.GetSince().AsTime().Compare(a.GetSince().AsTime()),
-		strings.Compare(a.GetName(), b.GetName()))
+	slices.SortStableFunc(s.Versions, func(a, b versionCount) int { return b.AgentCount - a.AgentCount })
+	s.Versions = s.Versions[:min(len(s.Versions), maxAgentVersions)]
+	return s
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -90,7 +93,7 @@ func (f *fixture) addOperations() {
 func TestFleetPage_ShowsProblemsAndFixes(t *testing.T) {
 	f := newFleetFixture(t)
 	b := f.startBrowser(f.adminToken())
-	b.waitFor(`document.querySelectorAll("#cards > li").length === 3`)
+	b.waitFor(`document.querySelectorAll("#attention .card").length === 3`)
 	b.do(chromedp.WaitVisible(
 		`//li[contains(., "prod-eu-west-07")]//p[contains(., "loads new credentials within seconds")]`))
 	b.saveScreenshots("fleet")
@@ -122,12 +125,12 @@ func TestFleetPage_SurvivesBridgeRestart(t *testing.T) {
 	f := newFixture(t)
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	b := f.startBrowser(f.adminToken())
-	b.waitFor(`document.querySelectorAll("#cards > li").length === 1`)
+	b.waitFor(`document.querySelectorAll("#attention .card").length === 1`)
 	if err := f.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	b.waitFor(`document.getElementById("lost").innerText.startsWith("Cannot reach the bridge. Showing data from")`)
-	if evaluate[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
+	if evaluate[int](b, `document.querySelectorAll("#attention .card").length`) != 1 {
 		t.Error("the last known data disappeared")
 	}
 	restarted := bridgetest.Run(t, f.Config)
@@ -136,11 +139,11 @@ func TestFleetPage_SurvivesBridgeRestart(t *testing.T) {
 	f.addDisconnectedAccount("edge-pier", time.Minute)
 	b.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 300, 300))
 	b.waitFor(`document.getElementById("news").innerText.includes("new entr")`)
-	if evaluate[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
+	if evaluate[int](b, `document.querySelectorAll("#attention .card").length`) != 1 {
 		t.Error("a row was inserted under the pointer")
 	}
 	b.do(chromedp.Click(chromedp.CSS("#news button")))
-	b.waitFor(`document.querySelectorAll("#cards > li").length === 2 && !document.getElementById("news").innerText`)
+	b.waitFor(`document.querySelectorAll("#attention .card").length === 2 && !document.getElementById("news").innerText`)
 }
 
 func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
@@ -159,22 +162,32 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
 	f.WaitFor("the page reports the unhealthy bridge and the failed section", func() bool {
 		_, page := r.get("/console/")
-		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Failed to load") &&
-			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")
+		return strings.Contains(page, ">1 bridge</a>") && strings.Contains(page, "Failed to load") &&
+			strings.Contains(page, `class="overview bad"`) && !strings.Contains(page, "No recent changes")
 	})
 }
 
 func TestFleet_ListsOnlyChangesWithTheirLabels(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "prod")
-	f.Post("/fairlead.admin.v1.AdminService/ReplaceAuthority", `{"step":"rollback"}`)
-	f.Post("/fairlead.admin.v1.AdminService/RollBackRollout", `{"group":"shops"}`)
-	f.Post("/fairlead.admin.v1.AdminService/ReplaceAuthority", `{}`)
+	f.addGroup()
+	for _, call := range [][2]string{
+		{"PauseAccount", `{"name":"prod"}`}, {"PauseAccount", `{"name":"mistyped"}`}, {"ReplaceAuthority", `{}`},
+		{"SyncGroup", `{"group":"everywhere","dryRun":true}`}, {"GetGroupDrift", `{"group":"everywhere"}`},
+		{"SetLogLevel", `{}`}, {"ChangeDynamicAccounts", `{"names":["prod"],"change":"activate","dryRun":true}`},
+	} {
+		f.Post("/fairlead.admin.v1.AdminService/"+call[0], call[1])
+	}
+	must.NoError(t, f.db.Open(t).PutOperations(t.Context(), []store.Operation{
+		{ID: "1", Account: "prod", Verb: "apply", Target: "direct", Mutation: true, Outcome: "succeeded", Age: time.Hour},
+		{ID: "2", Account: "prod", Verb: "get", Target: "poll", Outcome: "succeeded"},
+		{ID: "3", Account: "prod", Verb: "apply", Target: "member", Mutation: true, Group: "everywhere"},
+	}))
 	_, page := f.logIn(f.adminToken()).get("/console/")
-	for text, want := range map[string]bool{"Activate previous CA": true, "Roll back rollout": true,
-		"Show CAs": false} {
-		if strings.Contains(page, text) != want {
-			t.Errorf("the page contains %q: got %t, want %t", text, !want, want)
-		}
+	_, changes, _ := strings.Cut(page, `id="recent-changes"`)
+	changes, _, _ = strings.Cut(changes, "</section>")
+	got := submatches(`<th scope="row"><[^>]+>([^<]+)<`, changes)
+	if want := []string{"Pause account", "Save group", "Create token", "apply direct"}; !slices.Equal(got, want) {
+		t.Errorf("got the changes %q, want %q", got, want)
 	}
 }

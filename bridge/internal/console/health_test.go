@@ -42,13 +42,13 @@ func submatches(pattern, text string) (list []string) {
 	return list
 }
 
-func TestFleetPage_HealthCountsMatchAttentionCount(t *testing.T) {
+func TestFleetPage_CountsAccountsByHealth(t *testing.T) {
 	_, r := newMixedHealthFixture(t)
 	_, page := r.get("/console/")
 	got := submatches(`<b>(\d+)</b> <span class="dot (\w+)"></span>(\w+)`, page)
 	want := []string{"1 bad Disconnected", "2 bad Degraded", "1 fair Paused", "1 fair Frozen", "1 good Healthy"}
-	if !slices.Equal(got, want) || !strings.Contains(page, "<b>3</b> of 6 accounts need attention") {
-		t.Errorf("got %q, want %q and 3 accounts that need attention in\n%s", got, want, page)
+	if !slices.Equal(got, want) || !strings.Contains(page, `class="overview bad"`) {
+		t.Errorf("got %q, want %q and a red status in\n%s", got, want, page)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestAccountsPage_FiltersByHealthAndState(t *testing.T) {
 	_, r := newMixedHealthFixture(t)
 	for query, want := range map[string]string{
 		"":                   "abcdef",
-		"state=unwell":       "abc",
+		"state=unwell":       "abcde",
 		"state=disconnected": "a",
 		"state=degraded":     "bc",
 		"state=paused":       "d",
@@ -103,7 +103,7 @@ func TestPages_HideInternalNames(t *testing.T) {
 			}
 		}
 	}
-	if _, page := r.get("/console/"); !strings.Contains(page, "<b>Pause account</b> nowhere") {
-		t.Errorf("want the failed pause in\n%s", page)
+	if _, page := r.get("/console/"); !strings.Contains(page, "<b>Pause account</b> d") {
+		t.Errorf("want the pause in\n%s", page)
 	}
 }

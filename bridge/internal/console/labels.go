@@ -47,6 +47,7 @@ func verbLabel(verb string) string {
 }
 
 var auditActionLabels = map[string]string{
+	"account.diff":         "Diff manifests with",
 	"account.execute":      "Run kubectl on",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
@@ -60,6 +61,7 @@ var auditActionLabels = map[string]string{
 	"authority.prepare":    "Generate next CA",
 	"authority.replace":    "Activate next CA",
 	"authority.rollback":   "Activate previous CA",
+	"authority.show":       "Show CAs",
 	"dynamic.activate":     "Activate account",
 	"dynamic.add":          "Add account",
 	"dynamic.call":         "Call dynamic accounts API",
@@ -80,6 +82,7 @@ var auditActionLabels = map[string]string{
 	"dynamic.unserved":     "Agent stopped serving account",
 	"group.abort":          "Abort rollout",
 	"group.delete":         "Delete group",
+	"group.drift":          "Check for drift in",
 	"group.release":        "Reset circuit breaker",
 	"group.rollback":       "Roll back rollout of",
 	"group.set":            "Save group",
@@ -118,6 +121,16 @@ const adminTokenUser = "admin.tokenFile"
 // userLabel returns the display text for the user who made a change.
 func userLabel(name string) string { return strings.Replace(name, adminTokenUser, "admin token", 1) }
 
+// shortUserName is like userLabel, but returns only NAME for "subject SUBJECT (NAME)". It does not shorten a quoted
+// subject, which can contain parentheses.
+func shortUserName(user string) string {
+	if subject, name, found := strings.Cut(user, " ("); found && strings.HasPrefix(subject, "subject ") &&
+		!strings.Contains(subject, `"`) {
+		return strings.TrimSuffix(name, ")")
+	}
+	return userLabel(user)
+}
+
 // replaceUserLabels replaces "by admin.tokenFile" with "by admin token", as in the phrase "frozen by USER". It leaves
 // other mentions of the admin.tokenFile setting unchanged.
 func replaceUserLabels(text string) string {
@@ -133,7 +146,8 @@ func stripStatusCode(message string) string {
 	return message
 }
 
-// healthColor returns the CSS class that colors a health value. Only accounts that need attention are red.
+// healthColor returns the CSS class that colors a health value. An intentional state, such as a freeze, is
+// amber.
 func healthColor(h accounthealth.Health) string {
 	switch {
 	case h.NeedsAttention():
@@ -155,13 +169,13 @@ func healthChangedAt(a *adminv1.Account) *timestamppb.Timestamp {
 
 // problemSummary returns one line that explains why an account is not healthy.
 func problemSummary(a *adminv1.Account) string {
-	if a.GetProblem() != "" || accounthealth.ForAccount(a) == accounthealth.Healthy {
+	if a.GetProblem() != "" || displayedHealth(a) == string(accounthealth.Healthy) {
 		return a.GetProblem()
 	}
 	if accounthealth.ForAccount(a) == accounthealth.Frozen {
 		return "changes are frozen: " + a.GetFreeze().GetReason()
 	}
-	findings := a.GetFindings()
+	findings := accountFindings(a)
 	if len(findings) == 0 {
 		return ""
 	}

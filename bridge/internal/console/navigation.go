@@ -53,11 +53,3 @@ func breadcrumbs(user identity.Identity, activeTab string, address *url.URL) (li
 	}
 	return list
 }
-
-// shortUserName returns the name of the logged-in user for the header. For "subject SUBJECT (NAME)", it returns NAME.
-func shortUserName(user identity.Identity) string {
-	if _, rest, found := strings.Cut(user.DisplayName, " ("); found {
-		return strings.TrimSuffix(rest, ")")
-	}
-	return userLabel(user.Actor())
-}

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +32,13 @@ type operationsPage struct {
 
 	Operations                  []*adminv1.Operation
 	OutcomeOptions, VerbOptions []string
+	// IsChangesOnly is true if reads and dry runs are hidden. IsReadFilterSet is true if a filter includes them.
+	IsChangesOnly, IsReadFilterSet bool
+	// Attention lists the unresolved rollouts that match the filters. Their operations can all have succeeded.
+	Attention attention
+	// Rollouts are the newest rollouts of the selected group. RolloutsError is why they could not be read.
+	Rollouts      []*adminv1.Rollout
+	RolloutsError string
 }
 
 func (c *Console) handleOperations(req *pageRequest) error {
@@ -39,7 +48,10 @@ func (c *Console) handleOperations(req *pageRequest) error {
 		limit = defaultRowLimit
 	}
 	limit = min(max(limit, 1), maxOperations-1)
-	r, err := c.api.ListOperations(req.Context(), connect.NewRequest(&adminv1.ListOperationsRequest{
+	p.IsReadFilterSet = p.QueryParam("verb")+p.QueryParam("outcome")+p.QueryParam("execution") != ""
+	// Older links set "changes".
+	p.IsChangesOnly = p.QueryParam("changes") != "" || p.QueryParam("reads") == "" && !p.IsReadFilterSet
+	filter := &adminv1.ListOperationsRequest{
 		Account:     p.QueryParam("account"),
 		Application: p.QueryParam("application"),
 		Group:       p.QueryParam("group"),
@@ -47,9 +59,18 @@ func (c *Console) handleOperations(req *pageRequest) error {
 		Outcome:     p.QueryParam("outcome"),
 		User:        p.QueryParam("user"),
 		Execution:   p.QueryParam("execution"),
-		Mutations:   p.QueryParam("changes") != "",
+		Mutations:   p.IsChangesOnly,
 		Limit:       uint32(limit) + 1, // Request one extra row to detect whether more rows exist.
-	}))
+	}
+	r, err := c.api.ListOperations(req.Context(), connect.NewRequest(filter))
+	if err == nil && len(r.Msg.GetOperations()) == 0 && filter.GetAccount() != "" && filter.GetGroup() == "" {
+		// Spinnaker shows a group as an account, so users enter its name in that field.
+		var isGroup bool
+		if _, isGroup, err = c.recentGroupRollouts(req.Context(), filter.GetAccount()); isGroup {
+			filter.Account, filter.Group = "", filter.GetAccount()
+			r, err = c.api.ListOperations(req.Context(), connect.NewRequest(filter))
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -59,7 +80,44 @@ func (c *Console) handleOperations(req *pageRequest) error {
 	if p.DisplayedRowCount == maxOperations-1 {
 		p.MatchingRowCount = p.DisplayedRowCount // Hide the link to more rows, because the API cannot return more.
 	}
+	p.Attention = c.unresolvedRollouts(req.Context(), filter)
+	if filter.GetGroup() != "" {
+		p.Rollouts, _, err = c.recentGroupRollouts(req.Context(), filter.GetGroup())
+		if err != nil {
+			p.RolloutsError = errorMessage(err)
+		}
+	}
 	return c.render(req, http.StatusOK, "operations", page{Title: "Operations", ActiveTab: "operations", Body: p})
+}
+
+// recentGroupRollouts returns the newest rollouts of a group, and reports whether the group exists.
+func (c *Console) recentGroupRollouts(ctx context.Context, name string) (_ []*adminv1.Rollout, found bool, _ error) {
+	r, err := c.api.ListRollouts(ctx,
+		connect.NewRequest(&adminv1.ListRolloutsRequest{Group: name, Limit: maxRecentRollouts}))
+	switch {
+	case connect.CodeOf(err) == connect.CodeNotFound:
+		return nil, false, nil
+	case err != nil:
+		return nil, false, err
+	}
+	return r.Msg.GetRollouts(), true, nil
+}
+
+// unresolvedRollouts returns the rollouts that need attention and match the account, group and execution of filter.
+func (c *Console) unresolvedRollouts(ctx context.Context, filter *adminv1.ListOperationsRequest) attention {
+	var problems *adminv1.ListGroupProblemsResponse
+	failed := loadSections(ctx, map[string]func(context.Context) error{
+		"problems": loadInto(&problems, c.api.ListGroupProblems,
+			&adminv1.ListGroupProblemsRequest{Account: filter.GetAccount()}),
+	})
+	if problems != nil {
+		execution, _, _ := strings.Cut(filter.GetExecution(), ":")
+		problems.Rollouts = slices.DeleteFunc(problems.GetRollouts(), func(r *adminv1.RolloutProblem) bool {
+			return filter.GetGroup() != "" && r.GetGroup() != filter.GetGroup() ||
+				execution != "" && r.GetExecution() != execution
+		})
+	}
+	return attention{rolloutAttention(problems, failed["problems"])}
 }
 
 // operationPage is the template data for an operation and its timeline.
@@ -67,6 +125,8 @@ type operationPage struct {
 	*adminv1.Operation
 
 	Timeline []timelineStage
+	// Attention lists the unresolved rollouts of the operation's group that affected its account.
+	Attention attention
 }
 
 // timelineStage is one stage in an operation's timeline.
@@ -88,9 +148,13 @@ func (c *Console) handleOperation(req *pageRequest) error {
 		return connect.NewError(connect.CodeNotFound, errors.New("operation not found in the history"))
 	}
 	o := r.Msg.GetOperations()[0]
+	p := operationPage{Operation: o, Timeline: operationTimeline(o)}
+	if o.GetGroup() != "" {
+		p.Attention = c.unresolvedRollouts(req.Context(),
+			&adminv1.ListOperationsRequest{Account: o.GetAccount(), Group: o.GetGroup(), Execution: o.GetExecution()})
+	}
 	return c.render(req, http.StatusOK, "operation",
-		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), ActiveTab: "operations",
-			Body: operationPage{o, operationTimeline(o)}})
+		page{Title: verbLabel(o.GetVerb()) + " " + o.GetTarget(), ActiveTab: "operations", Body: p})
 }
 
 // operationTimeline returns the stages of an operation. It omits stages whose timestamps are missing.

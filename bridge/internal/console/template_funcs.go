@@ -50,8 +50,12 @@ var templateFuncs = template.FuncMap{
 	"problem":     problemSummary,
 	"shortName":   shortUserName,
 	"source":      sourceLabel,
+	"status":      accountStatus,
 	"verb":        verbLabel,
 	"user":        userLabel,
+
+	"isDryRun":    isDryRun,
+	"rolloutMark": rolloutMark,
 }
 
 // formatTime returns an HTML time element, which console.js displays in the user's time zone. Without JavaScript, the

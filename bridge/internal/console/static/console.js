@@ -77,7 +77,8 @@
   const rows = (old, next, whole) => {
     const now = new Map([...old.children].map((row) => [row.dataset.key, row]));
     const then = [...next.children];
-    if (whole || Date.now() - touched > idle) {
+    // A list that was or becomes empty must agree with its heading at once.
+    if (whole || Date.now() - touched > idle || !now.size || !then.length) {
       old.replaceChildren(...then.map((row) => {
         const there = now.get(row.dataset.key);
         if (!there) return row;

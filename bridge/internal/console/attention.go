@@ -1,0 +1,200 @@
+package console
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// This file builds the "Needs attention" lists. Each count links to a list with exactly that many entries, and a list
+// that may be incomplete says so.
+
+// maxVisibleItems is the number of items that a section shows without a click.
+const maxVisibleItems = 3
+
+// attentionSection lists the objects of one type that need attention.
+type attentionSection struct {
+	// ID is the section's anchor. Noun names one object, such as "degraded account".
+	ID, Noun string
+	// Count is the number of objects. An item can represent several objects.
+	Count int
+	// ListURL is the page that lists all objects. If it is empty, Items has one item for each object.
+	ListURL string
+	Items   []attentionItem
+	// Warning explains why more objects than Count may need attention.
+	Warning string
+}
+
+// attentionItem is one object that needs attention, or several objects with the same cause.
+type attentionItem struct {
+	Key, Title, URL, Subtitle string
+	// State is the display text of the state, and CSSClass colors it.
+	State, CSSClass string
+	Since           *timestamppb.Timestamp
+	// Count is the number of objects if the item represents several.
+	Count    int
+	Findings []*adminv1.Finding
+}
+
+// URL returns the address of the list of the section's objects.
+func (s attentionSection) URL() string { return cmp.Or(s.ListURL, "#"+s.ID) }
+
+// VisibleItems returns the items that are shown without a click.
+func (s attentionSection) VisibleItems() []attentionItem {
+	return s.Items[:min(len(s.Items), maxVisibleItems)]
+}
+
+// CollapsedItems returns the remaining items, unless another page lists them.
+func (s attentionSection) CollapsedItems() []attentionItem {
+	if s.ListURL != "" {
+		return nil
+	}
+	return s.Items[len(s.VisibleItems()):]
+}
+
+// HasOmittedObjects reports whether some objects appear only on the page at ListURL.
+func (s attentionSection) HasOmittedObjects() bool {
+	shown := 0
+	for _, item := range s.VisibleItems() {
+		shown += max(item.Count, 1)
+	}
+	return s.ListURL != "" && shown < s.Count
+}
+
+// attention is everything on a page that needs attention.
+type attention []attentionSection
+
+// HasObjects reports whether any object is known to need attention.
+func (a attention) HasObjects() bool {
+	return slices.ContainsFunc(a, func(s attentionSection) bool { return s.Count > 0 })
+}
+
+// IsIncomplete reports whether a source could not be read completely.
+func (a attention) IsIncomplete() bool {
+	return slices.ContainsFunc(a, func(s attentionSection) bool { return s.Warning != "" })
+}
+
+// CSSClass returns the color of the most severe item. The result is "good" only if all sources were read.
+func (a attention) CSSClass() string {
+	for _, s := range a {
+		if slices.ContainsFunc(s.Items, func(item attentionItem) bool { return item.CSSClass == "bad" }) {
+			return "bad"
+		}
+	}
+	if a.HasObjects() || a.IsIncomplete() {
+		return "fair"
+	}
+	return "good"
+}
+
+// loadWarning returns the warning for a source that failed to load, or "" if message is empty.
+func loadWarning(source, message string) string {
+	if message == "" {
+		return ""
+	}
+	return "Failed to load " + source + ": " + message
+}
+
+// newFinding returns a finding in the color of cssClass.
+func newFinding(cssClass, text, fix string) []*adminv1.Finding {
+	finding := &adminv1.Finding{Level: "warning", Text: text, Fix: fix}
+	if cssClass == "bad" {
+		finding.Level = "fault"
+	}
+	return []*adminv1.Finding{finding}
+}
+
+func bridgeAttention(bridges []*adminv1.Bridge, loadError string) attentionSection {
+	s := attentionSection{ID: "unhealthy-bridges", Noun: "bridge", Warning: loadWarning("bridges", loadError)}
+	for _, b := range bridges {
+		item := attentionItem{Key: b.GetName(), Title: b.GetName(), URL: pagePath("doctor"), State: "Degraded",
+			CSSClass: "bad"}
+		for _, problem := range b.GetProblems() {
+			item.Findings = append(item.Findings, newFinding("bad", problem, "")...)
+		}
+		if len(item.Findings) > 0 {
+			s.Items = append(s.Items, item)
+		}
+	}
+	s.Count = len(s.Items)
+	return s
+}
+
+func groupAttention(problems *adminv1.ListGroupProblemsResponse) attentionSection {
+	s := attentionSection{ID: "group-problems", Noun: "group problem"}
+	if reason := problems.GetCircuitBreaker(); reason != "" {
+		s.Items = append(s.Items, attentionItem{Key: "*", Title: "All groups", URL: pagePath("groups"),
+			State: "Blocked", CSSClass: "bad", Findings: newFinding("bad", reason, "")})
+	}
+	for _, g := range problems.GetGroups() {
+		s.Items = append(s.Items, attentionItem{Key: g.GetGroup(), Title: g.GetGroup(),
+			URL: pagePath("groups", g.GetGroup()), State: "Rollouts fail", CSSClass: "bad",
+			Findings: newFinding("bad", g.GetReason(), "")})
+	}
+	s.Count = len(s.Items)
+	return s
+}
+
+func rolloutAttention(problems *adminv1.ListGroupProblemsResponse, loadError string) attentionSection {
+	s := attentionSection{ID: "unresolved-rollouts", Noun: "unresolved rollout", Count: len(problems.GetRollouts()),
+		Warning: loadWarning("rollouts", loadError)}
+	if problems.GetTruncated() {
+		s.Warning = "Older rollouts may also need attention. See the Rollouts page."
+	}
+	for _, r := range problems.GetRollouts() {
+		cssClass := "bad"
+		if r.GetState() == "paused" || r.GetState() == "rolled_back" {
+			cssClass = "fair"
+		}
+		reasons := []string{r.GetReason(), "", r.GetRollback()}
+		if r.GetFailedAccount() != "" {
+			reasons[1] = r.GetFailedAccount() + ": " + r.GetFailure()
+		}
+		reasons = slices.DeleteFunc(reasons, func(text string) bool { return text == "" })
+		item := attentionItem{Key: r.GetId(), Title: r.GetVerb() + " " + r.GetTarget(),
+			URL: pagePath("rollouts", r.GetId()), Subtitle: "in group " + r.GetGroup(), State: stateLabel(r.GetState()),
+			CSSClass: cssClass, Since: r.GetUpdated(),
+			Findings: newFinding(cssClass, cmp.Or(strings.Join(reasons, "; "), "no reason was recorded"), "")}
+		if r.GetUser() != "" {
+			item.Subtitle += " by " + userLabel(r.GetUser())
+		}
+		s.Items = append(s.Items, item)
+	}
+	return s
+}
+
+// unhealthyApplicationsRequest selects the unhealthy applications of all accounts, or of one account.
+func unhealthyApplicationsRequest(account string) *adminv1.ListApplicationHealthRequest {
+	return &adminv1.ListApplicationHealthRequest{Account: account, Unhealthy: true, Limit: maxVisibleItems}
+}
+
+func applicationAttention(list *adminv1.ListApplicationHealthResponse, account, loadError string) attentionSection {
+	listQuery, itemQuery := url.Values{"health": {"unhealthy"}}, ""
+	if account != "" {
+		listQuery.Set("account", account)
+		itemQuery = "?account=" + url.QueryEscape(account)
+	}
+	s := attentionSection{ID: "unhealthy-applications", Noun: "unhealthy application", Count: int(list.GetTotal()),
+		ListURL: pagePath("applications") + "?" + listQuery.Encode(),
+		Warning: cmp.Or(loadWarning("application health", loadError), list.GetStatus().GetWarning())}
+	if s.Warning == "" && !list.GetStatus().GetComplete() {
+		s.Warning = "Application health does not cover all accounts yet."
+	}
+	for _, a := range list.GetApplications() {
+		item := attentionItem{Key: a.GetName(), Title: a.GetName(), URL: pagePath("applications", a.GetName()) + itemQuery,
+			State: stateLabel(a.GetHealth()), CSSClass: "bad", Findings: newFinding("bad", a.GetReason(), "")}
+		if account == "" {
+			item.Subtitle = "in " + a.GetAccount()
+			if a.GetAccounts().GetFailed()+a.GetAccounts().GetDegraded() > 1 {
+				item.Subtitle += " and other accounts"
+			}
+		}
+		s.Items = append(s.Items, item)
+	}
+	return s
+}
