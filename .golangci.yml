@@ -71,6 +71,7 @@ linters:
           allow:
             - github.com/fairlead/fairlead/bridge/internal/api/respond$
             - github.com/fairlead/fairlead/bridge/internal/identity$
+            - github.com/fairlead/fairlead/bridge/internal/identity/sso$
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the admin server does not import the handlers that it serves"}
@@ -84,6 +85,7 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/api/admin$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
+            - github.com/fairlead/fairlead/bridge/internal/identity/sso$
             - github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$
             # Pure packages with the states and the wording that the CLI also uses.
             - github.com/fairlead/fairlead/bridge/internal/operations/group/diff$

@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/armory"
 	"github.com/fairlead/fairlead/bridge/internal/console"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -148,6 +149,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		AllowPlaintext: b.cfg.Admin.Plaintext,
 		Tokens:         b.trustManager.Tokens(),
 		OIDC:           b.trustManager.UserAuthenticator(),
+		CLILogin:       b.cfg.Admin.CLILoginSettings(),
 		Audit:          audit,
 		Probes: admin.Probes{
 			StartedAt:      b.startedAt,
@@ -164,13 +166,23 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 				NoAgentReason: func(account, zone string) string {
 					return dynamic.CheckPlacement(account, zone, b.dynamicAccounts.Agents())
 				},
-				DeckURL:   b.cfg.Deck.URL,
-				Encrypter: b.keyring,
-				Log:       b.log,
+				DeckURL:     b.cfg.Deck.URL,
+				Encrypter:   b.keyring,
+				SSO:         b.consoleSSOClient(),
+				ExternalURL: b.cfg.Admin.ExternalURL,
+				Log:         b.log,
 			}, backend).Handler()
 		}},
 		Log: b.log,
 	})
+}
+
+// consoleSSOClient returns the console's client of the identity provider, or nil if the console has none.
+func (b *Bridge) consoleSSOClient() *sso.Client {
+	if b.cfg.Admin.SSO.ClientID == "" {
+		return nil
+	}
+	return b.trustManager.SSOClient()
 }
 
 // newStatusAPI creates the admin API handlers that return the status of this bridge.

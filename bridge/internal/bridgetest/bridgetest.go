@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/proto/logs"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -32,6 +33,7 @@ type Bridge struct {
 	token  string
 	stop   context.CancelFunc
 	runErr chan error
+	log    *logbuffer.Buffer
 }
 
 // NewConfig returns a configuration with free ports and temporary files.
@@ -69,7 +71,8 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	t.Helper()
 	level := &slog.LevelVar{}
 	level.Set(slog.LevelDebug)
-	instance, err := bridge.New(c, version, logs.New(t.Output(), logs.Options{
+	log := &logbuffer.Buffer{}
+	instance, err := bridge.New(c, version, logs.New(io.MultiWriter(t.Output(), log), logs.Options{
 		Text:   true,
 		Level:  level,
 		Always: []string{"audit"},
@@ -78,7 +81,7 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	b := &Bridge{Config: c, URL: "http://" + c.Admin.Address, t: t, stop: stop, runErr: make(chan error, 1)}
+	b := &Bridge{Config: c, URL: "http://" + c.Admin.Address, t: t, stop: stop, runErr: make(chan error, 1), log: log}
 	go func() { b.runErr <- instance.Run(ctx) }()
 	t.Cleanup(func() {
 		if err := b.Stop(); err != nil {
@@ -99,6 +102,9 @@ func (b *Bridge) Stop() error {
 		return fmt.Errorf("the bridge has not stopped")
 	}
 }
+
+// Log returns what the bridge has logged so far.
+func (b *Bridge) Log() string { return b.log.String() }
 
 // WithToken returns a copy of b that authenticates its requests with token.
 func (b *Bridge) WithToken(token string) *Bridge {

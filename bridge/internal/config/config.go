@@ -113,9 +113,12 @@ type Deck struct {
 type Admin struct {
 	Address string
 	// Plaintext allows other hosts to connect without TLS.
-	Plaintext      bool
-	TokenFile      string
-	OIDC           PeopleRules
+	Plaintext bool
+	TokenFile string
+	OIDC      PeopleRules
+	// ExternalURL is the URL at which users reach this endpoint, for example through an ingress.
+	ExternalURL    string
+	SSO            SSO
 	AuditRetention time.Duration
 }
 

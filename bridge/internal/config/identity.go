@@ -124,6 +124,7 @@ func (c *Config) validateIdentity() (problems []error) {
 		addProblem(`agents.tls.clientCrlFile: requires agents.tls.clientCaFile; to revoke a certificate from the built-in CA, run "fairlead token revoke"`)
 	}
 	problems = append(problems, c.validatePlugin()...)
+	problems = append(problems, c.Admin.validateSSO()...)
 	for _, f := range []struct{ path, file string }{
 		{"agents.tls.certFile", t.CertFile}, {"agents.tls.keyFile", t.KeyFile},
 		{"agents.tls.keyPasswordFile", t.KeyPasswordFile},

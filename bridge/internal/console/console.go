@@ -29,6 +29,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -55,6 +56,9 @@ type Options struct {
 	Log           *slog.Logger
 	// DeckURL is the address of Deck. It may be empty.
 	DeckURL string
+	// SSO logs users in with an identity provider, which redirects them to ExternalURL. It is nil if that is disabled.
+	SSO         *sso.Client
+	ExternalURL string
 }
 
 // Console renders and serves the pages.
@@ -66,6 +70,7 @@ type Console struct {
 	assets        assets
 	// cachedAccounts is the most recent list of all accounts.
 	cachedAccounts atomic.Pointer[accountsSnapshot]
+	refreshes      refreshCache
 }
 
 // New returns a Console that uses backend for authentication and API calls.
@@ -91,6 +96,7 @@ func (c *Console) Handler() http.Handler {
 	mux.HandleFunc("GET "+PathPrefix+"login", c.handleLoginForm)
 	mux.HandleFunc("POST "+PathPrefix+"login", c.handleLogin)
 	mux.HandleFunc("POST "+PathPrefix+"logout", c.handleLogout)
+	c.mountSSO(mux)
 	for pattern, page := range c.routes() {
 		method, path, _ := strings.Cut(pattern, " ")
 		mux.HandleFunc(method+" "+PathPrefix+path, c.requireLogin(page))
@@ -191,7 +197,7 @@ type pageRequest struct {
 // requireLogin authenticates the user, calls handler, and renders any error as a page.
 func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		user, err := c.authenticate(r)
+		user, err := c.authenticate(w, r)
 		if errors.Is(err, identity.ErrUnavailable) {
 			c.renderError(&pageRequest{r, w, user}, connect.NewError(connect.CodeUnavailable,
 				errors.New("the bridge cannot verify your token right now; check the bridge log for details")))

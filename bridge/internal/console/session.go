@@ -4,10 +4,13 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"html"
 	"net"
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +41,27 @@ type session struct {
 	// DisplayName and RoleHint are the optional fields of the same identity.
 	DisplayName string `json:"displayName,omitempty"`
 	RoleHint    string `json:"roleHint,omitempty"`
+	// Refresh is set if the identity provider can extend the session beyond ExpiresAt.
+	Refresh *sessionRefresh `json:"refresh,omitempty"`
+}
+
+// newSession returns a session that stores a user's identity. It ends at endsAt, or earlier if the user's token does.
+func newSession(user identity.Identity, endsAt time.Time) session {
+	s := session{ExpiresAt: endsAt, UserName: user.Name, Role: user.Role, DisplayName: user.DisplayName,
+		RoleHint: user.RoleHint}
+	if user.Role == identity.RoleAccountManager {
+		// A user with many groups can match many rules with the same patterns. Other roles do not use patterns.
+		s.AccountPatterns = slices.Compact(slices.Sorted(slices.Values(user.Patterns)))
+	}
+	if !user.ExpiresAt.IsZero() && user.ExpiresAt.Before(endsAt) {
+		s.ExpiresAt = user.ExpiresAt
+	}
+	return s
+}
+
+func (s session) identity() identity.Identity {
+	return identity.Identity{Name: s.UserName, DisplayName: s.DisplayName, Role: s.Role, RoleHint: s.RoleHint,
+		Patterns: s.AccountPatterns}
 }
 
 // cookieName returns the name of the session cookie. The name includes the port, because browsers share cookies among
@@ -51,50 +75,87 @@ func cookieName(r *http.Request) string {
 
 var errNoSession = errors.New("not logged in")
 
-// authenticate returns the user who sent a request.
-func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
-	cookie, err := r.Cookie(cookieName(r))
-	if err != nil {
-		return identity.Identity{}, errNoSession
-	}
-	encrypted, err := base64.RawURLEncoding.DecodeString(cookie.Value)
-	if err != nil {
-		return identity.Identity{}, errNoSession
-	}
-	text, err := c.opts.Encrypter.Decrypt(sessionEncryptionLabel, encrypted)
+// authenticate returns the user who sent a request. It sets a new cookie if it has refreshed the session.
+func (c *Console) authenticate(w http.ResponseWriter, r *http.Request) (identity.Identity, error) {
 	var s session
-	if err != nil || json.Unmarshal(text, &s) != nil || !time.Now().Before(s.ExpiresAt) {
+	if !c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, &s) {
+		return identity.Identity{}, errNoSession
+	}
+	if s = c.refreshSession(w, r, s); !time.Now().Before(s.ExpiresAt) {
 		return identity.Identity{}, errNoSession
 	}
 	if s.Token != "" {
 		return c.backend.Authenticate(r.Context(), s.Token)
 	}
-	return identity.Identity{Name: s.UserName, DisplayName: s.DisplayName, Role: s.Role, RoleHint: s.RoleHint,
-		Patterns: s.AccountPatterns}, nil
+	return s.identity(), nil
 }
 
-// encryptSession returns the cookie value for a session.
-func (c *Console) encryptSession(s session) (string, error) {
-	text, err := json.Marshal(s)
+// encryptCookie returns the cookie value for content. The label keeps one kind of cookie from passing for another.
+func (c *Console) encryptCookie(label string, content any) (string, error) {
+	text, err := json.Marshal(content)
 	if err != nil {
 		return "", err
 	}
-	encrypted, err := c.opts.Encrypter.Encrypt(sessionEncryptionLabel, text)
+	encrypted, err := c.opts.Encrypter.Encrypt(label, text)
+	return base64.RawURLEncoding.EncodeToString(encrypted), err
+}
+
+// decryptCookie reads the named cookie into content, and reports whether the cookie is valid.
+func (c *Console) decryptCookie(r *http.Request, name, label string, content any) bool {
+	cookie, err := r.Cookie(name)
 	if err != nil {
-		return "", err
+		return false
 	}
-	value := base64.RawURLEncoding.EncodeToString(encrypted)
-	if len(value) > maxCookieBytes {
-		return "", errors.New(
-			"cannot sign in because your list of allowed accounts is too long for a browser cookie; ask an operator to create a user token for you")
+	encrypted, err := base64.RawURLEncoding.DecodeString(cookie.Value)
+	if err != nil {
+		return false
 	}
-	return value, nil
+	text, err := c.opts.Encrypter.Decrypt(label, encrypted)
+	return err == nil && json.Unmarshal(text, content) == nil
+}
+
+// saveSession sets the session cookie. It omits a refresh token that does not fit.
+func (c *Console) saveSession(w http.ResponseWriter, r *http.Request, s session) error {
+	value, err := c.encryptCookie(sessionEncryptionLabel, s)
+	switch {
+	case err != nil:
+		return err
+	case len(value) > maxCookieBytes && s.Refresh != nil:
+		c.opts.Log.Warn("the refresh token does not fit in a cookie; the session ends when its ID token expires",
+			"actor", s.identity().Actor())
+		s.Refresh = nil
+		return c.saveSession(w, r, s)
+	case len(value) > maxCookieBytes:
+		return errors.New("your list of allowed accounts is too long for a browser cookie; " +
+			"ask an operator to use wildcard patterns in admin.oidc, or to create a user token for you")
+	case s.Refresh != nil:
+		c.setCookie(w, r, value, s.Refresh.Until)
+	default:
+		c.setCookie(w, r, value, s.ExpiresAt)
+	}
+	return nil
+}
+
+func (c *Console) clearSession(w http.ResponseWriter, r *http.Request) {
+	c.setCookie(w, r, "", time.Unix(1, 0))
 }
 
 // loginPage is the template data for the login form.
 type loginPage struct {
 	// RedirectURL is the URL to open after the login.
-	RedirectURL, ErrorMessage string
+	RedirectURL string
+	// ErrorMessage explains why a token was rejected, and SSOError why single sign-on failed.
+	ErrorMessage, SSOError string
+	SSO                    *ssoLink
+}
+
+// writeRedirectPage navigates to a page of the console. After an HTTP redirect, the browser would still treat a
+// navigation from another site as cross-site, and would withhold the session cookie.
+func writeRedirectPage(w http.ResponseWriter, target string) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark">`+
+		`<title>Fairlead</title><meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Continue</a></html>`,
+		html.EscapeString(target))
 }
 
 func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
@@ -115,7 +176,12 @@ func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 func safeRedirectURL(target string) string {
 	parsed, err := url.Parse(target)
 	if err != nil || parsed.Host != "" || parsed.Scheme != "" || parsed.Opaque != "" ||
-		!strings.HasPrefix(path.Clean(parsed.Path)+"/", PathPrefix) || strings.HasPrefix(parsed.Path, PathPrefix+"log") {
+		!strings.HasPrefix(parsed.EscapedPath(), PathPrefix) {
+		return PathPrefix
+	}
+	// Check the path before and after cleaning, because a browser reads "///example.com/../console/" as another host.
+	if clean := path.Clean(parsed.Path) + "/"; !strings.HasPrefix(clean, PathPrefix) ||
+		strings.HasPrefix(clean, PathPrefix+"log") {
 		return PathPrefix
 	}
 	return (&url.URL{Path: parsed.Path, RawPath: parsed.RawPath, RawQuery: parsed.RawQuery}).String()
@@ -126,6 +192,7 @@ func (c *Console) handleLoginForm(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status int, form loginPage) {
+	form.SSO = c.newSSOLink(form.RedirectURL)
 	if err := c.render(&pageRequest{r, w, identity.Identity{}}, status, "login",
 		page{Title: "Log in", DisableAutoRefresh: true, Body: form}); err != nil {
 		c.opts.Log.Error("failed to render console page", "error", err)
@@ -135,7 +202,7 @@ func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	form := loginPage{RedirectURL: safeRedirectURL(r.FormValue("to"))}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer "))
-	user, err := c.backend.Authenticate(r.Context(), token)
+	user, err := c.backend.LogIn(r, token)
 	if err != nil {
 		status := http.StatusUnauthorized
 		form.ErrorMessage = "Invalid token. It may have expired or been revoked."
@@ -149,27 +216,21 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 		c.renderLoginForm(w, r, status, form)
 		return
 	}
-	s := session{ExpiresAt: time.Now().Add(sessionTTL), UserName: user.Name, Role: user.Role,
-		AccountPatterns: user.Patterns, DisplayName: user.DisplayName, RoleHint: user.RoleHint}
+	s := newSession(user, time.Now().Add(sessionTTL))
 	if user.TokenID != "" {
 		s = session{ExpiresAt: s.ExpiresAt, Token: token}
 	}
-	if !user.ExpiresAt.IsZero() && user.ExpiresAt.Before(s.ExpiresAt) {
-		s.ExpiresAt = user.ExpiresAt
-	}
-	value, err := c.encryptSession(s)
-	if err != nil {
-		form.ErrorMessage = err.Error()
+	if err := c.saveSession(w, r, s); err != nil {
+		form.ErrorMessage = "Cannot log in: " + err.Error() + "."
 		c.renderLoginForm(w, r, http.StatusInternalServerError, form)
 		return
 	}
-	c.opts.Log.Info("login", "actor", user.Actor(), "role", string(user.Role), "remote", r.RemoteAddr)
-	c.setCookie(w, r, value, s.ExpiresAt)
 	http.Redirect(w, r, form.RedirectURL, http.StatusSeeOther)
 }
 
 func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
-	c.setCookie(w, r, "", time.Unix(1, 0))
+	c.revokeSession(r)
+	c.clearSession(w, r)
 	http.Redirect(w, r, PathPrefix+"login", http.StatusSeeOther)
 }
 
@@ -180,7 +241,7 @@ func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, value string
 		Path:     PathPrefix,
 		Expires:  expiresAt,
 		HttpOnly: true,
-		Secure:   c.backend.IsTLS(r),
+		Secure:   c.backend.IsTLS(r) || strings.EqualFold(c.externalURL(""), "https://"+r.Host),
 		SameSite: http.SameSiteStrictMode,
 	})
 }

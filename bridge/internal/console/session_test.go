@@ -140,7 +140,8 @@ func TestSession_RejectsCrossOriginRequestsAndRedirects(t *testing.T) {
 	}
 	for to, want := range map[string]string{"/console/?x=1": "/console/?x=1", "//example.com/console/": "/console/",
 		"https://example.com/console/": "/console/", "/console/../v1/accounts": "/console/", "/consoles": "/console/",
-		`/\example.com`: "/console/", "/console/logout": "/console/", "javascript:alert(1)": "/console/"} {
+		`/\example.com`: "/console/", "/console/logout": "/console/", "javascript:alert(1)": "/console/",
+		"///example.com/../console/": "/console/", "/console/x/../login/sso": "/console/"} {
 		if _, text := r.get("/console/login?to=" + url.QueryEscape(to)); !strings.Contains(text,
 			`name="to" value="`+want+`"`) {
 			t.Errorf("%s does not redirect to %s: %s", to, want, text)

@@ -221,7 +221,7 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 	var unavailableErr, invalidErr error
 	// mismatches explains why the rules that verified the token do not match it.
 	var mismatches []error
-	forUsers := false
+	forUsers, actor := false, ""
 	for _, r := range s.rules {
 		if r.Issuer != issuer {
 			continue
@@ -245,7 +245,9 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 			invalidErr = r.explainVerifyError(err, audiences)
 			continue
 		}
-		forUsers = r.Role != ""
+		if forUsers = r.Role != ""; forUsers {
+			actor = formatDisplayName(verified.Subject, s.issuerIfAmbiguous(issuer), claims)
+		}
 		if err := r.matchClaim(verified.Subject, claims); err != nil {
 			mismatches = append(mismatches, err)
 			continue
@@ -254,9 +256,7 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 			// Include the key source in the identity, because different API servers can have the same issuer
 			// ("https://kubernetes.default.svc.cluster.local").
 			id.Qualifiers = []string{issuer, r.JWKSFile + r.JWKSURL + r.JWKS, verified.Subject}
-			if forUsers {
-				id.DisplayName = formatDisplayName(verified.Subject, s.issuerIfAmbiguous(issuer), claims)
-			}
+			id.DisplayName = actor
 		}
 		id.Name, id.ExpiresAt = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
 		id.Patterns, id.RulesConfigKey = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
@@ -273,7 +273,7 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 	case unavailableErr != nil:
 		return Identity{}, unavailableErr
 	case len(mismatches) > 0 && forUsers:
-		return Identity{}, &ClaimError{noMatch + ": " + joinDistinctErrors(mismatches)}
+		return Identity{}, &ClaimError{Actor: actor, message: noMatch + ": " + joinDistinctErrors(mismatches)}
 	case len(mismatches) > 0:
 		return Identity{}, authErrorf("%s; add the subject to a rule in agents.serviceAccounts", noMatch)
 	case invalidErr != nil:

@@ -9,7 +9,11 @@ import (
 
 // ClaimError is an ErrUnauthenticated for a user's token that is valid, but matches no rule. The token's signature and
 // audience were verified, so the user may see the message. The message never contains the values of a rule.
-type ClaimError struct{ message string }
+type ClaimError struct {
+	// Actor is the name of the user in the audit log.
+	Actor   string
+	message string
+}
 
 func (e *ClaimError) Error() string { return e.message }
 

@@ -39,6 +39,15 @@ func (d ConsoleBackend) Authenticate(ctx context.Context, token string) (identit
 	return id, err
 }
 
+// LogIn is like Authenticate, but also records the login in the audit log.
+func (d ConsoleBackend) LogIn(r *http.Request, token string) (identity.Identity, error) {
+	id, err := d.server.logIn(r, strings.TrimSpace(token), "console")
+	if err != nil {
+		d.server.opts.Log.Warn("login rejected", "reason", err.Error())
+	}
+	return id, err
+}
+
 // RequestContext returns the context for a request by the given user. The context is canceled when the user's token is
 // revoked or expires. The caller must call cancel.
 func (ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (ctx context.Context, cancel func()) {

@@ -1,8 +1,9 @@
 // Package admin serves a bridge's admin endpoint: the admin API (Connect and REST), the health endpoints and pprof.
 //
-// Except for the health endpoints, requests must use TLS or come from the same host, and must carry a token. The token
-// is the one in the bridge's token file, a user token with a role, or a token from an identity provider. Most reads are
-// served from memory, so they work while the database is unavailable. Changes and token lists require the database.
+// Except for the health endpoints, requests must use TLS or come from the same host. Except for the CA certificate and
+// the login settings, they must also carry a token. The token is the one in the bridge's token file, a user token with
+// a role, or a token from an identity provider. Most reads are served from memory, so they work while the database is
+// unavailable. Changes and token lists require the database.
 package admin
 
 import (
@@ -20,6 +21,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/internal/httplimits"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -42,9 +44,11 @@ type Options struct {
 	AllowPlaintext bool
 	Tokens         *identity.TokenManager
 	// OIDC authenticates tokens from identity providers. It is nil if none is configured.
-	OIDC   *identity.OIDCAuthenticator
-	Audit  *Auditor
-	Probes Probes
+	OIDC *identity.OIDCAuthenticator
+	// CLILogin is what "fairlead login" needs to reach an identity provider. It is nil if the CLI has no client.
+	CLILogin *sso.Settings
+	Audit    *Auditor
+	Probes   Probes
 	// ConnectHandler implements the Connect API. Routes implements the REST API.
 	ConnectHandler adminv1connect.AdminServiceHandler
 	Routes         []Route
@@ -118,6 +122,7 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /ca.crt", s.requireTLS(http.HandlerFunc(s.serveCA)))
 	fallback := s.requireTLS(s.requireAuth(authenticated))
 	mux.Handle("/", fallback)
+	s.mountLogin(mux)
 	s.mountConsole(mux, api, fallback)
 	return mux
 }

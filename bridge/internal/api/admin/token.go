@@ -111,10 +111,18 @@ var errCannotVerifyToken = errors.New("cannot verify the admin token right now; 
 
 // requireAuth rejects requests without a valid token, and stores the caller in the context of all other requests.
 func (s *Server) requireAuth(next http.Handler) http.Handler {
+	return s.requireIdentity(next, func(r *http.Request, token string) (identity.Identity, error) {
+		return s.authenticate(r.Context(), token)
+	})
+}
+
+// requireIdentity is like requireAuth, but calls identify with the request's token.
+func (s *Server) requireIdentity(next http.Handler,
+	identify func(*http.Request, string) (identity.Identity, error)) http.Handler {
 	errorWriter := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-		id, err := s.authenticate(r.Context(), strings.TrimSpace(token))
+		id, err := identify(r, strings.TrimSpace(token))
 		if err == nil {
 			remote, _, _ := net.SplitHostPort(r.RemoteAddr)
 			ctx, cancel := withTokenLifetime(r.Context(), id)

@@ -79,7 +79,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	if address := s.Trust.AgentsAddress(); address != "" {
 		target.AgentEndpoint = &doctor.Endpoint{Address: address, CAPin: s.Trust.PresentedPin()}
 	}
-	findings := doctor.Run(ctx, target)
+	findings := s.addSSOFinding(ctx, doctor.Run(ctx, target))
 	if problem := s.Trust.KeyFileProblem(); problem != nil {
 		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: problem.Text, Fix: problem.Fix}
 		findings = append([]doctor.Finding{keyFile}, findings...)

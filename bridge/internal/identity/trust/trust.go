@@ -23,6 +23,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/proto/certfile"
@@ -50,6 +51,7 @@ type Manager struct {
 	customAgentCert    *certfile.Pair
 	agentAuthenticator *identity.AgentAuthenticator
 	userAuthenticator  *identity.OIDCAuthenticator
+	ssoClient          *sso.Client
 	// customPluginCert is the certificate in plugin.tls.certFile. If it is nil, builtinPluginCert is used.
 	customPluginCert    *certfile.Pair
 	pluginAuthenticator *identity.PluginAuthenticator
@@ -82,6 +84,9 @@ func (t *Manager) PluginAuthenticator() *identity.PluginAuthenticator { return t
 
 // UserAuthenticator returns the authenticator for users' OIDC tokens, or nil if no issuers are configured.
 func (t *Manager) UserAuthenticator() *identity.OIDCAuthenticator { return t.userAuthenticator }
+
+// SSOClient returns the client of the identity provider that users log in with, or nil if single sign-on is disabled.
+func (t *Manager) SSOClient() *sso.Client { return t.ssoClient }
 
 func (t *Manager) loadFiles() (err error) {
 	c, p := &t.cfg.Agents, &t.cfg.Plugin
@@ -118,9 +123,12 @@ func (t *Manager) loadFiles() (err error) {
 		}
 	}
 	if len(t.cfg.Admin.OIDC) > 0 {
-		if t.userAuthenticator, err = identity.NewOIDCAuthenticator(t.cfg.Admin.OIDC); err != nil {
+		if t.userAuthenticator, err = identity.NewOIDCAuthenticator(t.cfg.Admin.UserRules()); err != nil {
 			return fmt.Errorf("admin.oidc%w", err)
 		}
+	}
+	if t.ssoClient, err = t.cfg.Admin.NewSSOClient(); err != nil {
+		return err
 	}
 	t.agentAuthenticator = identity.NewAgentAuthenticator(agents)
 	return nil
