@@ -503,7 +503,7 @@ func TestDoctor_ChecksAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := append(doctor.CheckNames(), "configuration", "database-password", "database-dsn", "database-ca",
-		"key-file")
+		"key-file", "single-sign-on")
 	for _, name := range names {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("docs/troubleshooting.md does not list the check %s", name)

@@ -29,12 +29,17 @@ with 6 if they fail or cannot compare everything.`
 
 const connectingHelp = `The CLI reaches a bridge in the first of these ways that applies:
 
-  1. --bridge: connect to that URL, with the token in --token-file.
+  1. --bridge: connect to that URL.
   2. --context, --namespace, --kubeconfig or a --bridge-* flag: find the bridge's pod.
-  3. FAIRLEAD_BRIDGE: connect to that URL, with the token in --token-file.
+  3. FAIRLEAD_BRIDGE: connect to that URL.
   4. FAIRLEAD_BRIDGE_CONTEXT, FAIRLEAD_BRIDGE_NAMESPACE or FAIRLEAD_BRIDGE_KUBECONFIG: find the pod.
   5. --token-file or FAIRLEAD_ADMIN_TOKEN_FILE: connect to ` + cmdutil.DefaultBridgeURL + `.
-  6. Otherwise, find the pod in the current context.
+  6. After "fairlead login": connect to the URL of the last login.
+  7. Otherwise, find the pod in the current context.
+
+The CLI sends the token in --token-file or FAIRLEAD_ADMIN_TOKEN_FILE if you set one. Otherwise, it
+uses your login for that URL, or the admin token of the pod. An expired login is an error: the CLI
+does not fall back to the admin token. "fairlead whoami" shows the bridge and credentials in use.
 
 Unless you select a namespace, the CLI searches the context's namespace, then "spinnaker", then all
 namespaces. It needs these RBAC permissions in the bridge's namespace:
@@ -55,7 +60,8 @@ func configureHelp(root *cobra.Command) {
 		{"clusters", "Cluster Commands:", []string{"account", "agent", "console", "group"}},
 		{"deploy", "Deployment Commands:", []string{"diff", "freeze", "unfreeze", "kubectl", "operations"}},
 		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
-		{"security", "Security Commands:", []string{"token", "ca", "key", "plugin", "audit", "receipt"}},
+		{"security", "Security Commands:",
+			[]string{"login", "logout", "whoami", "token", "ca", "key", "plugin", "audit", "receipt"}},
 		{"install", "Installation Commands:",
 			[]string{"install", "adopt", "migrate", "config", "upgrade", "uninstall"}},
 		{"other", "Other Commands:", []string{"version"}},

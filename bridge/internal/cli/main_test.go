@@ -19,9 +19,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// No test may use this machine's cluster.
+	// No test may use this machine's cluster or logins.
+	configDir, err := os.MkdirTemp("", "fairlead-config-")
+	if err != nil {
+		panic(err)
+	}
 	for name, value := range map[string]string{
-		"KUBECONFIG": os.DevNull, "KUBERNETES_SERVICE_HOST": "", "KUBERNETES_MASTER": "",
+		"FAIRLEAD_CONFIG_DIR": configDir, "KUBECONFIG": os.DevNull, "KUBERNETES_SERVICE_HOST": "", "KUBERNETES_MASTER": "",
 		"FAIRLEAD_BRIDGE_KUBECONFIG": "", "FAIRLEAD_BRIDGE_CONTEXT": "", "FAIRLEAD_BRIDGE_NAMESPACE": "",
 	} {
 		if err := os.Setenv(name, value); err != nil {
@@ -30,6 +34,7 @@ func TestMain(m *testing.M) {
 	}
 	// The CLI uses the default transport, whose idle connections would be reported as leaks.
 	code := m.Run()
+	_ = os.RemoveAll(configDir)
 	http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 	if err := goleak.Find(); code == 0 && err != nil {
 		println(err.Error())

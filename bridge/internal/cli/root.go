@@ -24,6 +24,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/installcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/keycmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/kubectlcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/logincmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/loglevelcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/migratecmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/operationscmd"
@@ -46,7 +47,8 @@ func newRootCommand(o *cmdutil.Options) *cobra.Command {
 
 Most commands call the admin API of a bridge. The CLI finds the bridge's pod with your kubeconfig,
 reads the admin token from the pod, and connects through the Kubernetes API server. Use --context
-and --namespace to select an installation. Run "fairlead help connecting" for the other options.`,
+and --namespace to select an installation, or "fairlead login URL" for single sign-on. Run
+"fairlead help connecting" for the other options.`,
 		Example: `  fairlead status
   fairlead --context staging --namespace spinnaker doctor
   fairlead agent join --account prod-eu
@@ -97,6 +99,9 @@ and --namespace to select an installation. Run "fairlead help connecting" for th
 		versioncmd.NewCommand(o),
 		installcmd.NewCommand(o),
 		consolecmd.NewCommand(o),
+		logincmd.NewCommand(o),
+		logincmd.NewLogoutCommand(o),
+		logincmd.NewWhoamiCommand(o),
 	)
 	rejectUnknownSubcommands(root)
 	configureHelp(root)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"path"
 	"strings"
@@ -67,28 +66,19 @@ func (o *Options) Client() (AdminClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	intercept, transport := &clientInterceptor{options: o}, r.Transport
-	if o.TokenFile == "" {
-		transport = r.PodClient.AdminTransport()
-	} else if intercept.token, err = o.ReadTokenFile(); err != nil {
+	client, err := o.httpClient(r)
+	if err != nil {
 		return nil, err
 	}
-	return adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, r.URL,
-		connect.WithInterceptors(intercept)), nil
+	return adminv1connect.NewAdminServiceClient(client, r.URL, connect.WithInterceptors(&clientInterceptor{o})), nil
 }
 
-// clientInterceptor adds the token to each request, shows a progress message, and converts errors to messages for the
-// user.
-type clientInterceptor struct {
-	// token is the content of --token-file. It is empty if the transport adds the pod's admin token instead.
-	token   string
-	options *Options
-}
+// clientInterceptor shows a progress message, and converts errors to messages for the user.
+type clientInterceptor struct{ options *Options }
 
 func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		o, procedure := c.options, r.Spec().Procedure
-		c.authenticate(r.Header())
 		if !isReadOnly(procedure) {
 			if err := o.PrintSelectedBridgeOnce(ctx); err != nil {
 				return nil, err
@@ -114,12 +104,6 @@ func (c *clientInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc 
 	}
 }
 
-func (c *clientInterceptor) authenticate(header http.Header) {
-	if c.token != "" {
-		header.Set("Authorization", "Bearer "+c.token)
-	}
-}
-
 // isReadOnly reports whether a procedure is known to change nothing.
 func isReadOnly(procedure string) bool {
 	name := path.Base(procedure)
@@ -138,11 +122,7 @@ func isRolloutProcedure(procedure string) bool {
 }
 
 func (c *clientInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
-		conn := next(ctx, spec)
-		c.authenticate(conn.RequestHeader())
-		return conn
-	}
+	return next
 }
 
 func (c *clientInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {

@@ -77,6 +77,9 @@ func ErrorMessage(err error) string {
 
 // ExplainError converts the error of an API call to an actionable message with an exit code.
 func (o *Options) ExplainError(err error) error {
+	if exitErr, isExplained := errors.AsType[*ExitError](err); isExplained {
+		return exitErr
+	}
 	if proxyErr := (*netproxy.Error)(nil); errors.As(err, &proxyErr) {
 		return NewError(ExitUnreachable, "cannot connect to "+o.DescribeBridge()+": "+proxyErr.Error())
 	}
@@ -91,6 +94,9 @@ func (o *Options) ExplainError(err error) error {
 		return err
 	}
 	switch code := rpcErr.Code(); {
+	case code == connect.CodeUnauthenticated && o.selectedLogin() != nil:
+		return NewError(ExitDenied, fmt.Sprintf(`%s rejected your login; run "fairlead login %s". If that fails too, `+
+			"an operator can find the reason in the bridge log", o.DescribeBridge(), o.bridgeAddress()))
 	case code == connect.CodeUnauthenticated && o.TokenFile == "":
 		return NewError(ExitDenied, o.DescribeBridge()+" rejected the token in its admin.tokenFile, which may have "+
 			"changed since the bridge started; restart the pod, or pass a user token with --token-file")

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/fairlead/fairlead/bridge/internal/cli/loginstore"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -27,9 +28,11 @@ type BridgeRoute struct {
 	URL string
 	// Transport sends the requests. It does not add an Authorization header.
 	Transport http.RoundTripper
-	// PodClient connects to the bridge's pod. It is nil if the CLI connects directly by URL, which always requires a
-	// token file.
+	// PodClient connects to the bridge's pod. It is nil if the CLI connects directly by URL, which requires a token
+	// file or a login.
 	PodClient *discovery.Client
+	// Login is the stored login that authenticates the requests, if any.
+	Login *loginstore.Login
 }
 
 // discoveryState caches the client for the bridge's pod between the requests of one CLI run.
@@ -37,6 +40,8 @@ type discoveryState struct {
 	clientInitMu     sync.Mutex
 	client           atomic.Pointer[discovery.Client]
 	selectionPrinted atomic.Bool
+	// login is set after a route with a stored login was selected, so that all requests use the same bridge.
+	login atomic.Pointer[loginstore.Login]
 }
 
 // BridgeRoute decides from the flags whether to reach the bridge by URL or through its pod. "fairlead help connecting"
@@ -58,11 +63,20 @@ func (o *Options) BridgeRoute() (BridgeRoute, error) {
 	if err != nil {
 		return BridgeRoute{}, err
 	}
+	selectsPod := o.KubeFlags.isSet() || o.BridgeURL == "" && selection != discovery.ClusterSelection{}
+	if !selectsPod && o.TokenFile == "" && o.podClient() == nil {
+		switch login, err := o.findLogin(); {
+		case err != nil:
+			return BridgeRoute{}, err
+		case login != nil:
+			return o.LoginRoute(login)
+		}
+	}
 	config, err := o.tlsConfig()
 	if err != nil {
 		return BridgeRoute{}, err
 	}
-	if o.KubeFlags.isSet() || o.BridgeURL == "" && (selection != discovery.ClusterSelection{} || o.TokenFile == "") {
+	if selectsPod || o.BridgeURL == "" && o.TokenFile == "" {
 		return o.podRoute(config)
 	}
 	bridge := cmp.Or(o.BridgeURL, DefaultBridgeURL)
@@ -71,8 +85,9 @@ func (o *Options) BridgeRoute() (BridgeRoute, error) {
 		return BridgeRoute{}, UsageErrorf("--bridge: invalid URL %q; use a URL such as %s", bridge, DefaultBridgeURL)
 	}
 	if o.TokenFile == "" {
-		return BridgeRoute{}, UsageErrorf("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required with --bridge or " +
-			"FAIRLEAD_BRIDGE; specify a file that contains a user token or the bridge's admin token (admin.tokenFile)")
+		return BridgeRoute{}, UsageErrorf("--token-file or FAIRLEAD_ADMIN_TOKEN_FILE is required with --bridge or "+
+			"FAIRLEAD_BRIDGE; specify a file that contains a user token or the bridge's admin token (admin.tokenFile), "+
+			`or run "fairlead login %s"`, bridge)
 	}
 	transport, err := directTransport(address, config)
 	if err != nil {
@@ -93,7 +108,8 @@ func (o *Options) podRoute(config *tls.Config) (BridgeRoute, error) {
 		cluster, err := o.Cluster()
 		if errors.Is(err, discovery.ErrNoKubeconfig) {
 			return BridgeRoute{}, UsageErrorf("cannot find a bridge: %v; specify the kubeconfig of Spinnaker's cluster with "+
-				"--bridge-kubeconfig or KUBECONFIG, or connect directly with --bridge and --token-file", err)
+				"--bridge-kubeconfig or KUBECONFIG, connect directly with --bridge and --token-file, "+
+				`or run "fairlead login URL"`, err)
 		}
 		if err != nil {
 			return BridgeRoute{}, err
@@ -142,10 +158,11 @@ func (o *Options) ConnectToBridgePod(ctx context.Context) error {
 	return o.ExplainError(r.PodClient.Connect(ctx))
 }
 
-// PrintSelectedBridgeOnce prints the selected cluster and pod to standard error. Commands call it before they change
-// anything. Later calls print nothing.
+// PrintSelectedBridgeOnce prints the selected pod, or the URL of the last login, to standard error. Commands call it
+// before they change anything. Later calls print nothing.
 func (o *Options) PrintSelectedBridgeOnce(ctx context.Context) error {
-	if o.podClient() == nil || o.discoveryState.selectionPrinted.Load() {
+	isImplicit := o.podClient() != nil || o.selectedLogin() != nil && o.BridgeURL == ""
+	if !isImplicit || o.discoveryState.selectionPrinted.Load() {
 		return nil
 	}
 	if err := o.ConnectToBridgePod(ctx); err != nil {
@@ -172,6 +189,8 @@ func (o *Options) bridgeAddress() string {
 		return location.String()
 	case o.podClient() != nil:
 		return "the forwarded port"
+	case o.selectedLogin() != nil:
+		return o.selectedLogin().Bridge
 	}
 	return cmp.Or(o.BridgeURL, DefaultBridgeURL)
 }

@@ -31,28 +31,37 @@ func directTransport(bridge *url.URL, config *tls.Config) (http.RoundTripper, er
 	return proxies.Transport(transport), nil
 }
 
-// tlsConfig returns the TLS settings for --pin or --ca-file, or nil if neither is set.
+// bridgeCA returns --pin and --ca-file. If neither is set, it returns the values that were stored with the login.
+func (o *Options) bridgeCA() (pin, file string) {
+	if login := o.selectedLogin(); login != nil && o.CAPin+o.CAFile == "" {
+		return login.CAPin, login.CAFile
+	}
+	return o.CAPin, o.CAFile
+}
+
+// tlsConfig returns the TLS settings for bridgeCA, or nil if the system CAs apply.
 func (o *Options) tlsConfig() (*tls.Config, error) {
-	if o.CAPin+o.CAFile == "" {
+	pin, file := o.bridgeCA()
+	if pin+file == "" {
 		return nil, nil
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if o.CAPin != "" {
+	if pin != "" {
 		// Verify the CA pin instead of the host name. The CA issues server certificates only to its own bridges, and
 		// the CLI can use any of those bridges.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
-			return proof.VerifyPinned(state.PeerCertificates, o.CAPin, "", time.Now())
+			return proof.VerifyPinned(state.PeerCertificates, pin, "", time.Now())
 		}
 		return config, nil
 	}
-	content, err := os.ReadFile(o.CAFile)
+	content, err := os.ReadFile(file)
 	if err != nil {
 		return nil, UsageErrorf("--ca-file: %v", err)
 	}
 	config.RootCAs = x509.NewCertPool()
 	if !config.RootCAs.AppendCertsFromPEM(content) {
-		return nil, UsageErrorf("--ca-file: %s contains no PEM certificate", o.CAFile)
+		return nil, UsageErrorf("--ca-file: %s contains no PEM certificate", file)
 	}
 	return config, nil
 }
@@ -62,6 +71,9 @@ func (o *Options) explainTLSError(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError
 	switch {
+	case errors.Is(err, proof.ErrPin) && o.CAPin == "":
+		return fmt.Sprintf("the certificate of the server at %s does not match the CA pin of your login; "+
+			`if the CA was rotated, run "fairlead login --pin PIN" with the new pin`, o.bridgeAddress())
 	case errors.Is(err, proof.ErrPin):
 		return fmt.Sprintf("the certificate of the server at %s does not match the CA pin %s; "+
 			`to see the correct pin, run "fairlead status" without --bridge and --pin`, o.bridgeAddress(), o.CAPin)

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/bridge/internal/cli/browser"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
@@ -27,7 +28,7 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 until you interrupt it, and reconnects if the bridge's pod restarts.
 
 The printed link logs in one browser and then stops working. The browser never receives your token.
-You have the operator role, or the role of the token in --token-file.`,
+You have the same role as in other commands, which "fairlead whoami" shows.`,
 		Example: `  fairlead console
   fairlead console --context staging --no-browser --port 8082`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -58,14 +59,9 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 		Port:      int(port),
 		BridgeURL: bridge,
 		Transport: r.Transport,
-		GetToken: func(ctx context.Context) (string, error) {
-			if o.TokenFile == "" {
-				return r.PodClient.Token(ctx)
-			}
-			return o.ReadTokenFile()
-		},
-		OnLogin:  endLogin,
-		OnLogout: func(link string) { fmt.Fprintf(c.OutOrStdout(), "Logged out. To log in again, open %s\n", link) },
+		GetToken:  func(ctx context.Context) (string, error) { return o.Token(ctx, r) },
+		OnLogin:   endLogin,
+		OnLogout:  func(link string) { fmt.Fprintf(c.OutOrStdout(), "Logged out. To log in again, open %s\n", link) },
 	})
 	if err != nil {
 		return explainConsoleError(c.Context(), o, err)
@@ -73,7 +69,7 @@ func serveConsole(o *cmdutil.Options, c *cobra.Command, port uint16, openBrowser
 	link := proxy.LoginURL()
 	fmt.Fprintf(c.OutOrStdout(), "The console is at %s\nThe link works once. Press Ctrl+C to stop.\n", link)
 	if openBrowser {
-		removePage, err := launchBrowser(link)
+		removePage, err := browser.Launch(link)
 		if err != nil {
 			cmdutil.Warnf(c, "cannot open a browser: %v; open the link yourself", err)
 		} else {

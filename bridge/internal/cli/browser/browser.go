@@ -1,4 +1,5 @@
-package consolecmd
+// Package browser opens links in the user's web browser.
+package browser
 
 import (
 	"errors"
@@ -11,15 +12,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/console/consoleproxy"
 )
 
-// launchBrowser opens a secret URL in the user's browser. It does not pass the URL as an argument, because other local
+// Launch opens a secret URL in the user's browser. It does not pass the URL as an argument, because other local
 // users can read process arguments. Instead, it writes a private HTML page that redirects to the URL, and opens that
 // page. The caller must call removePage.
-func launchBrowser(link string) (removePage func(), err error) {
+func Launch(link string) (removePage func(), err error) {
 	command, err := browserCommand(runtime.GOOS, os.Getenv)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(browserReadableDir(), "fairlead-console-")
+	dir, err := os.MkdirTemp(browserReadableDir(), "fairlead-browser-")
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package consolecmd
+package browser
 
 import (
 	"strings"
