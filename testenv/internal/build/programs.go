@@ -80,6 +80,11 @@ func Vault() Program {
 	}
 }
 
+// Dex returns a minimal build of the real Dex identity provider.
+func Dex() Program {
+	return Program{Name: "dex", Module: "testenv/dex", Package: ".", Sources: []string{"."}}
+}
+
 // Kubectl returns the kubectl that accounts of the built-in provider run.
 func Kubectl() Program {
 	return Program{

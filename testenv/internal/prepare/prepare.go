@@ -61,6 +61,7 @@ func Gate() []Part {
 func All() []Part {
 	parts := append(Gate(),
 		Part{Name: "kube", Programs: []build.Program{build.Kube(), build.Kwok()}},
+		Part{Name: "dex", Programs: []build.Program{build.Dex()}},
 		downloadPart("kwok-stages", (*build.Cache).KwokStages),
 		downloadPart("mysql8", (*build.Cache).MySQL),
 		toolPart("redis", build.Redis()),

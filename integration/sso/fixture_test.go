@@ -1,0 +1,193 @@
+// Package sso logs in to the console and the CLI with a real Dex, in real Chromium. Two bridges run behind an ingress
+// that terminates TLS. The unit tests of the console and the CLI cover the faults, with a fake provider.
+package sso
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv"
+)
+
+const (
+	consoleClient, cliClient = "fairlead", "fairlead-cli"
+	password                 = "correct horse"
+	callbackPath             = "/console/login/callback"
+	waitTimeout              = 2 * time.Minute
+)
+
+type fixture struct {
+	env *testenv.Env
+	// url is the ingress, whose certificate is in caFile.
+	url, caFile, keyHash string
+	issuer               string
+	// clientSecret is empty if the console's client is public.
+	clientSecret string
+	// onCallback, if set, sees each callback from the provider before a bridge does.
+	onCallback atomic.Pointer[func(query url.Values)]
+}
+
+func newFixture(t *testing.T, clientSecret string, idTokenTTL time.Duration) *fixture {
+	t.Helper()
+	f := &fixture{clientSecret: clientSecret, caFile: filepath.Join(t.TempDir(), "ca.pem")}
+	ingress := httptest.NewUnstartedServer(&httputil.ReverseProxy{Rewrite: f.route})
+	f.url = "https://" + ingress.Listener.Addr().String()
+	f.issuer = testenv.Dex(t, testenv.DexOptions{
+		IDTokenTTL: idTokenTTL,
+		Clients: []testenv.DexClient{
+			{ID: consoleClient, Secret: clientSecret, Public: clientSecret == "",
+				RedirectURIs: []string{f.url + callbackPath}},
+			{ID: cliClient, Public: true},
+		},
+		Users: []testenv.DexUser{
+			{Email: "operator@example.com", Password: password, Groups: []string{"staff", "sre"}},
+			{Email: "account-manager@example.com", Password: password, Groups: []string{"team-a"}},
+			{Email: "viewer@example.com", Password: password, Groups: []string{"staff"}},
+			{Email: "guest@example.com", Password: password, Groups: []string{"guests"}},
+		},
+	})
+	settings := map[string]any{"clientID": consoleClient, "cliClientID": cliClient}
+	if clientSecret != "" {
+		file := filepath.Join(t.TempDir(), "client-secret")
+		must.NoError(t, os.WriteFile(file, []byte(clientSecret), 0o600))
+		settings["clientSecretFile"] = file
+	}
+	rule := func(group, role string, accounts ...string) map[string]any {
+		return map[string]any{"issuer": f.issuer, "audience": consoleClient, "values": []string{group}, "role": role,
+			"accounts": accounts}
+	}
+	f.env = testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
+		Bridges: 2, WithoutKubectl: true, ConfigureBridge: func(config map[string]any) {
+			admin := config["admin"].(map[string]any)
+			admin["externalURL"], admin["sso"] = f.url, settings
+			admin["oidc"] = []any{rule("sre", "operator"), rule("team-a", "account-manager", "team-a-*"),
+				rule("staff", "viewer")}
+		}})
+	ingress.StartTLS()
+	t.Cleanup(ingress.Close)
+	certificate := ingress.Certificate()
+	must.NoError(t, os.WriteFile(f.caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw}),
+		0o600))
+	hash := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
+	f.keyHash = base64.StdEncoding.EncodeToString(hash[:])
+	return f
+}
+
+// route sends callbacks to the second bridge and everything else to the first, so that no login stays on one bridge.
+// It sets no X-Forwarded headers.
+func (f *fixture) route(r *httputil.ProxyRequest) {
+	bridge := f.env.Bridges[0]
+	if r.In.URL.Path == callbackPath {
+		bridge = f.env.Bridges[1]
+		if observe := f.onCallback.Swap(nil); observe != nil {
+			(*observe)(r.In.URL.Query())
+		}
+	}
+	r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(bridge.Admin, "http://")
+}
+
+// redeem sends a code to Dex as the console's client, and returns the response.
+func (f *fixture) redeem(t *testing.T, code, verifier string) string {
+	response, err := http.PostForm(f.issuer+"/token", url.Values{"grant_type": {"authorization_code"}, "code": {code},
+		"code_verifier": {verifier}, "redirect_uri": {f.url + callbackPath}, "client_id": {consoleClient},
+		"client_secret": {f.clientSecret}})
+	if err != nil {
+		t.Error(err)
+		return ""
+	}
+	defer response.Body.Close()
+	text, err := httputil.DumpResponse(response, true)
+	if err != nil {
+		t.Error(err)
+	}
+	return string(text)
+}
+
+// browser is a Chromium tab.
+type browser struct {
+	context.Context
+
+	t *testing.T
+}
+
+func (f *fixture) startBrowser(t *testing.T) browser {
+	t.Helper()
+	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(testenv.Chromium(t)), chromedp.UserDataDir(t.TempDir()),
+		chromedp.NoFirstRun, chromedp.Flag("ignore-certificate-errors-spki-list", f.keyHash)}
+	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
+		"disable-component-update", "disable-sync"} {
+		options = append(options, chromedp.Flag(flag, true))
+	}
+	if os.Getuid() == 0 {
+		options = append(options, chromedp.NoSandbox)
+	}
+	ctx, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
+	ctx, _ = chromedp.NewContext(ctx) // chromedp.Cancel closes the context.
+	t.Cleanup(func() {
+		if err := chromedp.Cancel(ctx); err != nil {
+			t.Log(err)
+		}
+		stop()
+	})
+	must.NoError(t, chromedp.Do(ctx))
+	return browser{ctx, t}
+}
+
+func (b browser) do(steps ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b, waitTimeout)
+	defer cancel()
+	if err := chromedp.Do(ctx, steps...); err != nil {
+		b.t.Fatalf("%v; page: %s", err, b.text())
+	}
+}
+
+// text returns the page's URL and text, or "" during a navigation.
+func (b browser) text() string {
+	text, _ := chromedp.Run(b, chromedp.Evaluate[string](`location.href + "\n" + document.body.innerText`))
+	return text
+}
+
+// waitForText waits until the page's URL or text contains each of wants.
+func (b browser) waitForText(wants ...string) {
+	b.t.Helper()
+	for _, want := range wants {
+		for deadline := time.Now().Add(waitTimeout); !strings.Contains(b.text(), want); time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				b.t.Fatalf("no %q in %s", want, b.text())
+			}
+		}
+	}
+}
+
+// logInToDex fills in Dex's password form and approves the request.
+func (b browser) logInToDex(user string) {
+	b.t.Helper()
+	b.do(chromedp.SendKeys(chromedp.ID("login"), user+"@example.com"),
+		chromedp.SendKeys(chromedp.ID("password"), password), chromedp.Click(chromedp.ID("submit-login")),
+		chromedp.Click(chromedp.CSS(".theme-btn--success")))
+}
+
+func expectContains(t *testing.T, text string, wants ...string) {
+	t.Helper()
+	for _, want := range wants {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in %s", want, text)
+		}
+	}
+}
