@@ -9,11 +9,13 @@
 package sso
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -73,7 +75,6 @@ func New(opts Options) (*Client, error) {
 	}
 	c := &Client{opts: opts, http: &http.Client{
 		Transport:     boundedTransport{netproxy.FromEnvironment(os.Getenv).Transport(transport)},
-		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	if _, err := c.readSecret(); err != nil {
@@ -197,14 +198,23 @@ func (c *Client) withHTTPClient(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, c.http)
 }
 
-// boundedTransport limits the size of responses.
+// boundedTransport limits the duration of requests and the size of responses. It reads each response itself, because
+// the oauth2 package does not close the response to a device authorization request.
 type boundedTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
 func (b boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := b.next.RoundTrip(r)
-	if err == nil {
-		response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	response, err := b.next.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		return nil, err
 	}
-	return response, err
+	defer response.Body.Close()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponseBytes))
+	if err != nil {
+		return nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
 }
