@@ -104,7 +104,7 @@ func TestCLI_LogsInWithDex(t *testing.T) {
 
 	fairlead.expireLogin()
 	b.do(chromedp.Navigate(fairlead.start("console", "--no-browser").await(`(http://127\S+)\n`)))
-	b.waitForText("Log out", "operator")
+	b.expectRole("operator")
 
 	device := fairlead.start("login", "--device")
 	b.do(chromedp.Navigate(device.await(`open (\S+) and`)),

@@ -31,7 +31,8 @@ func TestConsole_LogsInWithDex(t *testing.T) {
 			b.waitForText("your user has no role", "add one to a rule in admin.oidc")
 			for _, role := range []string{"viewer", "account-manager"} {
 				logIn(role)
-				b.waitForText("Log out", page+"\n", role)
+				b.waitForText("Log out", page+"\n")
+				b.expectRole(role)
 				b.do(chromedp.Click(chromedp.CSS(".who button")), chromedp.WaitVisible(chromedp.ID("sso")))
 			}
 
@@ -45,7 +46,8 @@ func TestConsole_LogsInWithDex(t *testing.T) {
 			}
 			f.onCallback.Store(&observe)
 			logIn("operator")
-			b.waitForText("Log out", page+"\n", "operator")
+			b.waitForText("Log out", page+"\n")
+			b.expectRole("operator")
 			callback := must.Receive(t, waitTimeout, "the callback", callbacks)
 
 			// The live page renews its session. The second renewal needs the rotated refresh token.

@@ -175,6 +175,16 @@ func (b browser) waitForText(wants ...string) {
 	}
 }
 
+// expectRole waits until the console's header shows a role.
+func (b browser) expectRole(role string) {
+	b.t.Helper()
+	b.waitForText("Log out")
+	got, err := chromedp.Run(b, chromedp.Evaluate[string](`document.querySelector(".who .user span").textContent`))
+	if err != nil || got != role {
+		b.t.Errorf("got the role %q (%v), want %q", got, err, role)
+	}
+}
+
 // logInToDex fills in Dex's password form and approves the request.
 func (b browser) logInToDex(user string) {
 	b.t.Helper()

@@ -62,6 +62,7 @@ var auditActionLabels = map[string]string{
 	"authority.replace":    "Activate next CA",
 	"authority.rollback":   "Activate previous CA",
 	"authority.show":       "Show CAs",
+	"login":                "Log in",
 	"dynamic.activate":     "Activate account",
 	"dynamic.add":          "Add account",
 	"dynamic.call":         "Call dynamic accounts API",
