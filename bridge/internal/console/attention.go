@@ -186,7 +186,8 @@ func applicationAttention(list *adminv1.ListApplicationHealthResponse, account, 
 		s.Warning = "Application health does not cover all accounts yet."
 	}
 	for _, a := range list.GetApplications() {
-		item := attentionItem{Key: a.GetName(), Title: a.GetName(), URL: pagePath("applications", a.GetName()) + itemQuery,
+		item := attentionItem{Key: a.GetName(), Title: a.GetName(),
+			URL:   pagePath("applications", a.GetName()) + itemQuery,
 			State: stateLabel(a.GetHealth()), CSSClass: "bad", Findings: newFinding("bad", a.GetReason(), "")}
 		if account == "" {
 			item.Subtitle = "in " + a.GetAccount()

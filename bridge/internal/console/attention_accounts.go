@@ -28,7 +28,8 @@ func accountAttention(all []*adminv1.Account, loadError string) (sections attent
 		{string(accounthealth.Paused), "paused account"},
 		{string(accounthealth.Frozen), "frozen account"},
 	} {
-		accounts := slices.DeleteFunc(slices.Clone(all), func(a *adminv1.Account) bool { return !matchesState(a, c.state) })
+		accounts := slices.DeleteFunc(slices.Clone(all),
+			func(a *adminv1.Account) bool { return !matchesState(a, c.state) })
 		sections = append(sections, attentionSection{ID: c.state + "-accounts", Noun: c.noun, Count: len(accounts),
 			ListURL: pagePath("accounts") + "?state=" + c.state, Items: foldAccounts(accounts, c.state)})
 	}

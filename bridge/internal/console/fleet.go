@@ -167,8 +167,9 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		}, accountAttention(accounts, failed["accounts"])...),
 		AccountCount: len(accounts), HealthCounts: countByHealth(accounts),
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),
-		Rollouts:            rollouts.GetRollouts(), Changes: recentChanges(audit.GetEntries(), operations.GetOperations()),
-		Agents: summarizeAgents(agents), Bridges: status.GetBridges(), CanAddAccounts: canAddAccounts(req.user),
+		Rollouts:            rollouts.GetRollouts(),
+		Changes:             recentChanges(audit.GetEntries(), operations.GetOperations()),
+		Agents:              summarizeAgents(agents), Bridges: status.GetBridges(), CanAddAccounts: canAddAccounts(req.user),
 		LoadErrors: failed,
 	}
 	if activity != nil {

@@ -179,7 +179,8 @@ func TestFleet_ListsOnlyChangesWithTheirLabels(t *testing.T) {
 		f.Post("/fairlead.admin.v1.AdminService/"+call[0], call[1])
 	}
 	must.NoError(t, f.db.Open(t).PutOperations(t.Context(), []store.Operation{
-		{ID: "1", Account: "prod", Verb: "apply", Target: "direct", Mutation: true, Outcome: "succeeded", Age: time.Hour},
+		{ID: "1", Account: "prod", Verb: "apply", Target: "direct", Mutation: true, Outcome: "succeeded",
+			Age: time.Hour},
 		{ID: "2", Account: "prod", Verb: "get", Target: "poll", Outcome: "succeeded"},
 		{ID: "3", Account: "prod", Verb: "apply", Target: "member", Mutation: true, Group: "everywhere"},
 	}))

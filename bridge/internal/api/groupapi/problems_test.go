@@ -31,7 +31,8 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 		{name: "failed account", state: "stopped", account: "failed", want: "stopped"},
 		{name: "pending account", state: "stopped", account: "pending"},
 	} {
-		status := group.RolloutStatus{State: c.state, Reason: c.reason, Rollback: c.rollback, UpdatedAt: now.Add(-c.age),
+		status := group.RolloutStatus{State: c.state, Reason: c.reason, Rollback: c.rollback,
+			UpdatedAt: now.Add(-c.age),
 			Members: []rollout.Member{{Name: "changed", Phase: rollout.Healthy, Changed: true},
 				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}
 		if got := rolloutProblem(status, c.account, now).GetState(); got != c.want {
