@@ -80,7 +80,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		CloseAgentSessions:    agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.GroupsHandler{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry}
+	groups := &groupapi.GroupsHandler{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry,
+		Syncs: b.groupSyncs}
 	freezeAPI := &operationsapi.FreezeHandler{
 		Freezes:            b.freezes,
 		RegisteredAccounts: catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups}.List,

@@ -14,6 +14,7 @@ func (b *Bridge) buildGroups() {
 	b.groupRegistry = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.accountRegistry.NotifyChanged,
 		b.log)
 	b.groups = b.newGroups()
+	b.groupSyncs = group.NewBackgroundSyncs(b.groups)
 }
 
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.

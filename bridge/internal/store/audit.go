@@ -35,12 +35,13 @@ type AuditFilter struct {
 	// MaxAge excludes older entries. Zero means no limit.
 	MaxAge time.Duration
 	Limit  int
+	Search AuditSearch
 }
 
 // AuditEntries lists the audit log entries that match f, newest first. The query uses the primary key, or the index
 // at_idx if MaxAge is set.
 func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, error) {
-	conditions, args := "TRUE", []any{}
+	conditions, args := f.Search.conditions()
 	if f.BeforeID != 0 {
 		conditions, args = conditions+" AND id < ?", append(args, f.BeforeID)
 	}

@@ -102,6 +102,8 @@ func (a *Auditor) ListAudit(ctx context.Context,
 		Target:   r.Msg.GetTarget(),
 		MaxAge:   time.Duration(min(r.Msg.GetSinceSeconds(), uint64(100*year/time.Second))) * time.Second,
 		Limit:    min(limit, maxAuditEntries),
+		Search: store.AuditSearch{Actor: r.Msg.GetActor(), ActionPrefix: r.Msg.GetActionPrefix(),
+			FailedOnly: r.Msg.GetFailed()},
 	})
 	if err != nil {
 		return nil, respond.Unavailable(err)

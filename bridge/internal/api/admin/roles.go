@@ -61,6 +61,8 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		*adminv1.ListReceiptsRequest, *adminv1.GetReceiptKeyRequest, *adminv1.ListGroupProblemsRequest,
 		*adminv1.ListGroupsRequest, *adminv1.ListGroupValuesRequest, *adminv1.ListRolloutsRequest:
 		return nil
+	case *adminv1.GetGroupDefinitionRequest, *adminv1.PreviewGroupRequest: // The handler authorizes a preview.
+		return nil
 	case *adminv1.RemoveAccountRequest:
 		return account("account.remove", m.GetName())
 	case *adminv1.ReleaseAccountRequest:
@@ -133,6 +135,9 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 	case *adminv1.SyncGroupRequest:
 		c := group("group.sync", m.GetGroup())
 		c.Detail = fmt.Sprintf("accounts=%s dryRun=%t", strings.Join(m.GetAccounts(), ","), m.GetDryRun())
+		if m.GetNoWait() { // The outcome is then that of the start, not of the rollout.
+			c.Detail = "noWait=true " + c.Detail
+		}
 		return c
 	case *adminv1.DiffManifestsRequest: // A diff changes nothing, but it shows the content of resources.
 		return account("account.diff", m.GetAccount())

@@ -23,6 +23,7 @@ type GroupsHandler struct {
 	Groups   *group.Groups
 	Breaker  *group.CircuitBreaker
 	Registry *group.Registry
+	Syncs    *group.BackgroundSyncs
 }
 
 // ListGroups returns all groups with their waves and their last rollout.
@@ -31,14 +32,9 @@ func (g *GroupsHandler) ListGroups(ctx context.Context,
 	response := &adminv1.ListGroupsResponse{Stopped: g.Breaker.OpenReason()}
 	databaseAvailable := true
 	for _, s := range g.Groups.States() {
-		msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
+		msg := stateToProto(s)
 		if err := g.addSettings(ctx, msg); err != nil {
 			return nil, err
-		}
-		for i, wave := range s.Waves {
-			msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
-				SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
-				MaxConcurrent: uint32(s.WaveSettings[i].MaxConcurrent)})
 		}
 		if row, isDynamic := g.Registry.FindDynamic(s.Name); isDynamic {
 			msg.Definition, msg.Actor, msg.Since = row.Definition, row.UpdatedBy,
@@ -68,6 +64,16 @@ func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) err
 	return err
 }
 
+func stateToProto(s group.State) *adminv1.Group {
+	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
+	for i, wave := range s.Waves {
+		msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
+			SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
+			MaxConcurrent: uint32(s.WaveSettings[i].MaxConcurrent)})
+	}
+	return msg
+}
+
 // ReleaseGroups resets the circuit breaker that stopped changes to groups.
 func (g *GroupsHandler) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
@@ -86,7 +92,17 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	caller := admin.CallerFromContext(ctx)
 	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
-	result, err := g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+	var rolloutID string
+	var result group.SyncResult
+	var err error
+	switch {
+	case m.GetNoWait() && m.GetDryRun():
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no_wait cannot be combined with dry_run"))
+	case m.GetNoWait():
+		rolloutID, result, err = g.Syncs.Start(ctx, m.GetGroup(), m.GetAccounts(), caller.Invalidated)
+	default:
+		result, err = g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+	}
 	switch {
 	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
 		return nil, connect.NewError(connect.CodeNotFound, err)
@@ -95,7 +111,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	response := &adminv1.SyncGroupResponse{
 		Objects: uint32(result.ObjectCount), Outdated: result.OutdatedKeys, Error: result.Error,
-		OutdatedCauses: result.OutdatedCauses,
+		OutdatedCauses: result.OutdatedCauses, RolloutId: rolloutID,
 	}
 	for _, s := range result.Accounts {
 		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}
@@ -112,7 +128,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 func (g *GroupsHandler) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
 	actor := admin.CallerFromContext(ctx).Actor()
-	name, err := g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, newGroupAuthorizer(ctx))
+	name, err := g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, preconditionOf(r.Msg), newGroupAuthorizer(ctx))
 	if err != nil {
 		return nil, toConnectError(err)
 	}
@@ -141,11 +157,13 @@ func toConnectError(err error) error {
 		return nil
 	case connect.CodeOf(err) == connect.CodePermissionDenied:
 		return err
-	case errors.Is(err, store.ErrGroupChanged):
+	case errors.Is(err, group.ErrGroupExists):
+		return connect.NewError(connect.CodeAlreadyExists, err)
+	case errors.Is(err, store.ErrGroupChanged), errors.Is(err, group.ErrStaleRevision):
 		return connect.NewError(connect.CodeAborted, err)
 	case errors.Is(err, group.ErrInvalidDefinition):
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, group.ErrDefinedInConfig):
+	case errors.Is(err, group.ErrDefinedInConfig), errors.Is(err, group.ErrUnreadableDefinition):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, store.ErrRolloutRunning):
 		return connect.NewError(connect.CodeFailedPrecondition,

@@ -17,9 +17,6 @@ import (
 // Clouddriver.
 const maxDynamicGroups = 200
 
-// maxDefinitionBytes is the capacity of the database column that stores a definition.
-const maxDefinitionBytes = 65535
-
 // ErrDefinedInConfig means that a group can be changed only in the configuration file. ErrNoDynamicGroup means that no
 // group with that name was created at run time.
 var (
@@ -27,6 +24,8 @@ var (
 	ErrNoDynamicGroup  = errors.New("no such group; run \"fairlead group list\" to see all groups")
 	// ErrInvalidDefinition means that a group definition is invalid or exceeds a limit.
 	ErrInvalidDefinition = errors.New("nothing was changed")
+	// ErrUnreadableDefinition means that a newer bridge has stored settings that this version does not support.
+	ErrUnreadableDefinition = errors.New("this bridge cannot parse the stored definition; upgrade the bridge")
 )
 
 // SpecStore persists the groups created at run time. It is implemented by store.Store.
@@ -139,70 +138,6 @@ func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
 		return row, false
 	}
 	return r.dynamicRows[i], true
-}
-
-// Set creates or updates a group, and returns its name. The change takes effect on this bridge immediately.
-// authorize must accept both the new definition and the one that it replaces.
-func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) (string, error) {
-	if len(definition) > maxDefinitionBytes {
-		return "", fmt.Errorf("%w: the definition has %d bytes, and the limit is %d; select members by label instead of "+
-			"by name, or define the group in the bridge configuration", ErrInvalidDefinition, len(definition),
-			maxDefinitionBytes)
-	}
-	spec, err := r.parseDefinition(definition)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrInvalidDefinition, err)
-	}
-	if err := authorize(spec); err != nil {
-		return "", err
-	}
-	if containsName(r.configuredSpecs(), spec.Name) {
-		return "", fmt.Errorf("group %q: %w", spec.Name, ErrDefinedInConfig)
-	}
-	if err := r.Refresh(ctx); err != nil {
-		return "", err
-	}
-	row := store.Group{Name: spec.Name, Definition: definition, UpdatedBy: actor}
-	if current, exists := r.FindDynamic(spec.Name); exists {
-		err = r.update(ctx, current, row, authorize)
-	} else {
-		err = r.create(ctx, row)
-	}
-	if err != nil {
-		return "", err
-	}
-	return spec.Name, r.Refresh(ctx)
-}
-
-// create stores a new group, unless another group or an account already has its name.
-func (r *Registry) create(ctx context.Context, row store.Group) error {
-	r.mu.Lock()
-	others := slices.DeleteFunc(slices.Clone(r.dynamicRows), func(g store.Group) bool { return g.Name == row.Name })
-	r.mu.Unlock()
-	for _, other := range others {
-		if accountname.Conflict(other.Name, row.Name) {
-			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalidDefinition, row.Name, other.Name)
-		}
-	}
-	if len(others) >= maxDynamicGroups {
-		return fmt.Errorf("%w: %d groups exist, and the limit is %d", ErrInvalidDefinition, len(others), maxDynamicGroups)
-	}
-	account, err := r.store.FindAccountName(ctx, row.Name)
-	if err != nil {
-		return err
-	}
-	if account != "" {
-		return fmt.Errorf("%w: name %q is already used by account %q; choose another name", ErrInvalidDefinition, row.Name,
-			account)
-	}
-	return r.store.CreateGroup(ctx, row)
-}
-
-func (r *Registry) update(ctx context.Context, current, next store.Group, authorize Authorizer) error {
-	if err := authorize(r.specForAuthorization(current)); err != nil {
-		return err
-	}
-	return r.store.UpdateGroup(ctx, next, current.Definition)
 }
 
 // specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge

@@ -57,7 +57,7 @@ func TestRegistry_MergesDynamicAndConfiguredGroups(t *testing.T) {
 		}
 		return strings.Join(list, " ")
 	}
-	if _, err := r.Set(ctx, "eu", "ada", allowAll); err != nil || names(r) != "file eu" || notifications != 1 {
+	if _, err := r.Set(ctx, "eu", "ada", Precondition{}, allowAll); err != nil || names(r) != "file eu" || notifications != 1 {
 		t.Errorf("%v: %s", err, names(r))
 	}
 	if err := other.Refresh(ctx); err != nil || names(other) != "file eu" {
@@ -68,7 +68,7 @@ func TestRegistry_MergesDynamicAndConfiguredGroups(t *testing.T) {
 	}
 	for definition, want := range map[string]error{"": ErrInvalidDefinition, "FILE": ErrDefinedInConfig,
 		"EU": ErrInvalidDefinition} {
-		if _, err := r.Set(ctx, definition, "ada", allowAll); !errors.Is(err, want) || len(*stored) != 1 {
+		if _, err := r.Set(ctx, definition, "ada", Precondition{}, allowAll); !errors.Is(err, want) || len(*stored) != 1 {
 			t.Errorf("%q: %v", definition, err)
 		}
 	}
@@ -83,7 +83,7 @@ func TestRegistry_MergesDynamicAndConfiguredGroups(t *testing.T) {
 		}
 	}
 	for i := range maxDynamicGroups + 1 {
-		_, err := r.Set(ctx, fmt.Sprint("g", i), "ada", allowAll)
+		_, err := r.Set(ctx, fmt.Sprint("g", i), "ada", Precondition{}, allowAll)
 		if (i == maxDynamicGroups) != errors.Is(err, ErrInvalidDefinition) {
 			t.Errorf("%d groups: %v", i, err)
 		}

@@ -56,11 +56,18 @@ type OutOfSyncObject struct {
 // Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
 // members. If dryRun is true, it only validates the changes with a server-side dry run.
 func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
+	return g.sync(ctx, name, accounts, dryRun, func(string) {})
+}
+
+// sync implements Sync. It calls onStarted once its rollout is in the journal.
+func (g *Groups) sync(ctx context.Context, name string, accounts []string, dryRun bool,
+	onStarted func(rolloutID string)) (SyncResult, error) {
 	ctx = call.WithGroup(ctx, name)
 	req := rolloutRequest{
 		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), isSync: true,
 		commandID: []byte(syncVerb), plans: map[string]memberPlan{},
 	}
+	req.onRecorded = func() { onStarted(req.id) }
 	if req.spec == nil {
 		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
 	}

@@ -60,8 +60,9 @@ func (g *Groups) ListValues(name string) (ValueList, error) {
 }
 
 // ValueWarnings returns the likely mistakes in the values of a group that do not fail every rollout.
-func (g *Groups) ValueWarnings(name string) (warnings []string) {
-	spec := g.findSpec(name)
+func (g *Groups) ValueWarnings(name string) []string { return g.valueWarnings(g.findSpec(name)) }
+
+func (g *Groups) valueWarnings(spec *groupspec.Spec) (warnings []string) {
 	if spec == nil || len(spec.ValueNames()) == 0 {
 		return nil
 	}

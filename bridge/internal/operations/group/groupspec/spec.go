@@ -6,7 +6,7 @@
 //
 // To add an option, add a field to both types and to both Fields methods. The configuration decoder and the console's
 // form handler find it there. Then copy it in Spec.Definition, and add a flag to "fairlead group set" and an input to
-// the console's group_form.html.
+// the console's groupSections.
 //
 // Keys are stored in the database and must never change. This package imports no other package of the bridge.
 package groupspec

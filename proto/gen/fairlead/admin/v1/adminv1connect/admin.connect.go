@@ -168,6 +168,12 @@ const (
 	AdminServiceReleaseGroupsProcedure = "/fairlead.admin.v1.AdminService/ReleaseGroups"
 	// AdminServiceSetGroupProcedure is the fully-qualified name of the AdminService's SetGroup RPC.
 	AdminServiceSetGroupProcedure = "/fairlead.admin.v1.AdminService/SetGroup"
+	// AdminServicePreviewGroupProcedure is the fully-qualified name of the AdminService's PreviewGroup
+	// RPC.
+	AdminServicePreviewGroupProcedure = "/fairlead.admin.v1.AdminService/PreviewGroup"
+	// AdminServiceGetGroupDefinitionProcedure is the fully-qualified name of the AdminService's
+	// GetGroupDefinition RPC.
+	AdminServiceGetGroupDefinitionProcedure = "/fairlead.admin.v1.AdminService/GetGroupDefinition"
 	// AdminServiceDeleteGroupProcedure is the fully-qualified name of the AdminService's DeleteGroup
 	// RPC.
 	AdminServiceDeleteGroupProcedure = "/fairlead.admin.v1.AdminService/DeleteGroup"
@@ -309,6 +315,12 @@ type AdminServiceClient interface {
 	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
 	// name and of all account patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
+	// PreviewGroup validates a definition as SetGroup does, and returns the members and waves that the group would have.
+	// It changes nothing, and requires the same permissions as SetGroup.
+	PreviewGroup(context.Context, *connect.Request[v1.PreviewGroupRequest]) (*connect.Response[v1.PreviewGroupResponse], error)
+	// GetGroupDefinition returns the settings of a group, and the revision that SetGroup needs to detect a concurrent
+	// change.
+	GetGroupDefinition(context.Context, *connect.Request[v1.GetGroupDefinitionRequest]) (*connect.Response[v1.GetGroupDefinitionResponse], error)
 	// DeleteGroup removes a group that SetGroup created from Clouddriver, and keeps its members. It requires the same
 	// permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
@@ -630,6 +642,18 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("SetGroup")),
 			connect.WithClientOptions(opts...),
 		),
+		previewGroup: connect.NewClient[v1.PreviewGroupRequest, v1.PreviewGroupResponse](
+			httpClient,
+			baseURL+AdminServicePreviewGroupProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("PreviewGroup")),
+			connect.WithClientOptions(opts...),
+		),
+		getGroupDefinition: connect.NewClient[v1.GetGroupDefinitionRequest, v1.GetGroupDefinitionResponse](
+			httpClient,
+			baseURL+AdminServiceGetGroupDefinitionProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("GetGroupDefinition")),
+			connect.WithClientOptions(opts...),
+		),
 		deleteGroup: connect.NewClient[v1.DeleteGroupRequest, v1.DeleteGroupResponse](
 			httpClient,
 			baseURL+AdminServiceDeleteGroupProcedure,
@@ -725,6 +749,8 @@ type adminServiceClient struct {
 	listGroupValues        *connect.Client[v1.ListGroupValuesRequest, v1.ListGroupValuesResponse]
 	releaseGroups          *connect.Client[v1.ReleaseGroupsRequest, v1.ReleaseGroupsResponse]
 	setGroup               *connect.Client[v1.SetGroupRequest, v1.SetGroupResponse]
+	previewGroup           *connect.Client[v1.PreviewGroupRequest, v1.PreviewGroupResponse]
+	getGroupDefinition     *connect.Client[v1.GetGroupDefinitionRequest, v1.GetGroupDefinitionResponse]
 	deleteGroup            *connect.Client[v1.DeleteGroupRequest, v1.DeleteGroupResponse]
 	syncGroup              *connect.Client[v1.SyncGroupRequest, v1.SyncGroupResponse]
 	diffManifests          *connect.Client[v1.DiffManifestsRequest, v1.DiffManifestsResponse]
@@ -974,6 +1000,16 @@ func (c *adminServiceClient) SetGroup(ctx context.Context, req *connect.Request[
 	return c.setGroup.CallUnary(ctx, req)
 }
 
+// PreviewGroup calls fairlead.admin.v1.AdminService.PreviewGroup.
+func (c *adminServiceClient) PreviewGroup(ctx context.Context, req *connect.Request[v1.PreviewGroupRequest]) (*connect.Response[v1.PreviewGroupResponse], error) {
+	return c.previewGroup.CallUnary(ctx, req)
+}
+
+// GetGroupDefinition calls fairlead.admin.v1.AdminService.GetGroupDefinition.
+func (c *adminServiceClient) GetGroupDefinition(ctx context.Context, req *connect.Request[v1.GetGroupDefinitionRequest]) (*connect.Response[v1.GetGroupDefinitionResponse], error) {
+	return c.getGroupDefinition.CallUnary(ctx, req)
+}
+
 // DeleteGroup calls fairlead.admin.v1.AdminService.DeleteGroup.
 func (c *adminServiceClient) DeleteGroup(ctx context.Context, req *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error) {
 	return c.deleteGroup.CallUnary(ctx, req)
@@ -1128,6 +1164,12 @@ type AdminServiceHandler interface {
 	// SetGroup creates or updates a group at run time. It requires the role operator, or account-manager of the group's
 	// name and of all account patterns of the current and the new definition.
 	SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error)
+	// PreviewGroup validates a definition as SetGroup does, and returns the members and waves that the group would have.
+	// It changes nothing, and requires the same permissions as SetGroup.
+	PreviewGroup(context.Context, *connect.Request[v1.PreviewGroupRequest]) (*connect.Response[v1.PreviewGroupResponse], error)
+	// GetGroupDefinition returns the settings of a group, and the revision that SetGroup needs to detect a concurrent
+	// change.
+	GetGroupDefinition(context.Context, *connect.Request[v1.GetGroupDefinitionRequest]) (*connect.Response[v1.GetGroupDefinitionResponse], error)
 	// DeleteGroup removes a group that SetGroup created from Clouddriver, and keeps its members. It requires the same
 	// permissions as SetGroup.
 	DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error)
@@ -1445,6 +1487,18 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("SetGroup")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServicePreviewGroupHandler := connect.NewUnaryHandler(
+		AdminServicePreviewGroupProcedure,
+		svc.PreviewGroup,
+		connect.WithSchema(adminServiceMethods.ByName("PreviewGroup")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceGetGroupDefinitionHandler := connect.NewUnaryHandler(
+		AdminServiceGetGroupDefinitionProcedure,
+		svc.GetGroupDefinition,
+		connect.WithSchema(adminServiceMethods.ByName("GetGroupDefinition")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceDeleteGroupHandler := connect.NewUnaryHandler(
 		AdminServiceDeleteGroupProcedure,
 		svc.DeleteGroup,
@@ -1585,6 +1639,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceReleaseGroupsHandler.ServeHTTP(w, r)
 		case AdminServiceSetGroupProcedure:
 			adminServiceSetGroupHandler.ServeHTTP(w, r)
+		case AdminServicePreviewGroupProcedure:
+			adminServicePreviewGroupHandler.ServeHTTP(w, r)
+		case AdminServiceGetGroupDefinitionProcedure:
+			adminServiceGetGroupDefinitionHandler.ServeHTTP(w, r)
 		case AdminServiceDeleteGroupProcedure:
 			adminServiceDeleteGroupHandler.ServeHTTP(w, r)
 		case AdminServiceSyncGroupProcedure:
@@ -1798,6 +1856,14 @@ func (UnimplementedAdminServiceHandler) ReleaseGroups(context.Context, *connect.
 
 func (UnimplementedAdminServiceHandler) SetGroup(context.Context, *connect.Request[v1.SetGroupRequest]) (*connect.Response[v1.SetGroupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.SetGroup is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) PreviewGroup(context.Context, *connect.Request[v1.PreviewGroupRequest]) (*connect.Response[v1.PreviewGroupResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.PreviewGroup is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) GetGroupDefinition(context.Context, *connect.Request[v1.GetGroupDefinitionRequest]) (*connect.Response[v1.GetGroupDefinitionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.GetGroupDefinition is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) DeleteGroup(context.Context, *connect.Request[v1.DeleteGroupRequest]) (*connect.Response[v1.DeleteGroupResponse], error) {

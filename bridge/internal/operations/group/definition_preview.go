@@ -1,0 +1,62 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/internal/glob"
+)
+
+// DefinitionPreview describes a group as it would be with another definition.
+type DefinitionPreview struct {
+	State
+
+	// Added and Removed list the accounts that would join and leave the group, sorted by name.
+	Added, Removed []string
+	// Warnings lists likely mistakes in the definition.
+	Warnings []string
+}
+
+// PreviewDefinition compares a spec with the current group of the same name, if there is one.
+func (g *Groups) PreviewDefinition(spec *groupspec.Spec) (DefinitionPreview, error) {
+	all, complete := g.Accounts.List()
+	if !complete {
+		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
+	}
+	p := DefinitionPreview{State: State{Name: spec.Name}}
+	_, p.HiddenReason = groupAccount(spec, all)
+	p.setWaves(spec, membersOf(spec, all), true)
+	current := g.findSpec(spec.Name)
+	for i := range all {
+		name := all[i].Declaration.GetName()
+		switch was, is := current != nil && isMember(current, &all[i]), isMember(spec, &all[i]); {
+		case is && !was:
+			p.Added = append(p.Added, name)
+		case was && !is:
+			p.Removed = append(p.Removed, name)
+		}
+	}
+	slices.Sort(p.Added)
+	slices.Sort(p.Removed)
+	names := accountNames(all)
+	p.Warnings = slices.Concat(unmatchedPatterns("accounts", spec.Accounts, names),
+		unmatchedPatterns("except", spec.Except, names), g.valueWarnings(spec))
+	return p, nil
+}
+
+// unmatchedPatterns returns a warning that names the patterns of a setting that match no account, if there are any.
+func unmatchedPatterns(setting string, patterns, accounts []string) []string {
+	const maxListedPatterns = 5
+	unmatched := slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
+		return slices.ContainsFunc(accounts, func(name string) bool { return glob.Match(pattern, name) })
+	})
+	var warnings []string
+	for i, pattern := range unmatched {
+		if i == maxListedPatterns {
+			return append(warnings, fmt.Sprintf("%s: %d more patterns match no account", setting, len(unmatched)-i))
+		}
+		warnings = append(warnings, fmt.Sprintf("%s: %q matches no account", setting, pattern))
+	}
+	return warnings
+}
