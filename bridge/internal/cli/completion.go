@@ -64,7 +64,7 @@ func (o completionProvider) argumentCompleter(path string) completer {
 	case "account add":
 		return positionalCompleter(o.completeDynamicAccounts)
 	case "group show", "group status", "group sync", "group abort", "group rollback", "group set", "group delete",
-		"group drift":
+		"group drift", "group edit":
 		return positionalCompleter(o.completeGroups)
 	case "kubectl", "diff":
 		return positionalCompleter(o.completeAccountsAndGroups)

@@ -110,6 +110,7 @@ func isReadOnly(procedure string) bool {
 	return strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") ||
 		procedure == adminv1connect.AdminServiceDiagnoseProcedure ||
 		procedure == adminv1connect.AdminServiceDiffManifestsProcedure ||
+		procedure == adminv1connect.AdminServicePreviewGroupProcedure ||
 		procedure == adminv1connect.AdminServicePlanMigrationProcedure
 }
 

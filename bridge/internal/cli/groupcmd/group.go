@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
@@ -23,13 +22,14 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Manage groups of clusters and their rollouts.
 
 A group is a Spinnaker account that deploys to many clusters in waves. Define groups in the bridge
-configuration (accounts.groups) or with "fairlead group set". See docs/groups.md.`,
+configuration (accounts.groups) or with "fairlead group create". See docs/groups.md.`,
 	}
 	release := groupResetCommand(o)
 	release.Use, release.Hidden = "release", true // The old name of "reset", kept for compatibility.
 	group.AddCommand(groupListCommand(o), groupSetCommand(o), groupDeleteCommand(o), groupSyncCommand(o),
 		groupShowCommand(o), groupStatusCommand(o), groupAbortCommand(o), groupRollbackCommand(o),
 		groupDriftCommand(o), groupResetCommand(o), release)
+	group.AddCommand(groupCreateCommand(o), groupEditCommand(o))
 	return group
 }
 
@@ -77,34 +77,9 @@ roll back.`,
 	}
 }
 
-func groupDeleteCommand(o *cmdutil.Options) *cobra.Command {
-	return &cobra.Command{
-		Use:     "delete GROUP",
-		Aliases: []string{"rm"},
-		Short:   "Delete a group but keep its member accounts",
-		Long: `Delete a group, the manifests that are stored for drift checks and "fairlead group sync", and the
-previous states that are stored for rollbacks. The member accounts and their clusters are not
-changed. The command fails while a rollout or a rollback is running.`,
-		Example: `  fairlead group delete eu-shops`,
-		Args:    cmdutil.RangeArgs(1, 1),
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := o.Client()
-			if err != nil {
-				return err
-			}
-			request := connect.NewRequest(&adminv1.DeleteGroupRequest{Name: args[0]})
-			if _, err := client.DeleteGroup(c.Context(), request); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.OutOrStdout(), "Deleted group %s. Its member accounts were not changed.\n", args[0])
-			return nil
-		},
-	}
-}
-
 func printGroups(w io.Writer, list []*adminv1.Group) {
 	if len(list) == 0 {
-		fmt.Fprintln(w, `No groups found. Run "fairlead group set" to create one (see docs/groups.md).`)
+		fmt.Fprintln(w, `No groups found. Run "fairlead group create" to create one (see docs/groups.md).`)
 		return
 	}
 	output.PrintRow(w, "GROUP", "ACCOUNTS", "WAVES", "SOURCE", "PROBLEM")

@@ -9,17 +9,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // maxGroupFileBytes limits the file that "group set" reads. It leaves room for comments in the largest definition.
 const maxGroupFileBytes = 1 << 20
 
-// setFlags holds the flags of "group set".
+// setFlags holds the flags of "group set", "group create" and "group edit".
 type setFlags struct {
-	file string
+	file   string
+	dryRun bool
 	// definition holds the flags that need no conversion.
 	definition                 groupspec.Definition
 	waveSizes                  []string
@@ -46,7 +47,8 @@ func groupSetCommand(o *cmdutil.Options) *cobra.Command {
 		Use:   "set GROUP --accounts PATTERN,... | set GROUP --file FILE",
 		Short: "Create or replace a group",
 		Long: `Create a group, or replace the definition of an existing group. The change reaches all bridges
-within seconds. Settings that you omit revert to their defaults (see docs/groups.md).
+within seconds. Settings that you omit revert to their defaults (see docs/groups.md). To avoid
+replacing a group by accident, use "fairlead group create" and "fairlead group edit" instead.
 
 With --file, the command reads the settings from YAML or JSON, in the format of an accounts.groups
 entry. Use a file for values, overrides, and waves that have a selector or a soak time. Flags
@@ -56,32 +58,32 @@ To change a group that is defined in the bridge configuration, edit that configu
 		Example: `  fairlead group set eu-shops --accounts 'shop-eu-*' --labels env=prod --waves 1,10%
   fairlead group set edge --accounts 'edge-*' --skip-disconnected --readiness-timeout 10m
   fairlead group set shops --accounts 'shop-*' --max-concurrent 20 --auto-rollback
-  fairlead group set shops -f shops.yaml`,
+  fairlead group set shops -f shops.yaml --dry-run`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			d, err := f.buildDefinition(c, args[0])
+			request, err := f.buildRequest(c, groupspec.Definition{Name: args[0]})
 			if err != nil {
 				return err
 			}
-			request, err := d.ToSetGroupRequest()
-			if err != nil {
-				return err
+			if f.dryRun {
+				return previewGroup(o, c, request)
 			}
-			response, err := cmdutil.Call(o, c, cmdutil.AdminClient.SetGroup, request)
-			if err != nil {
-				return err
-			}
-			if problem := response.GetWaveProblem(); problem != "" {
-				cmdutil.Warnf(c, "every rollout of this group will fail: %s", output.OneLine(problem))
-			}
-			for _, warning := range response.GetWarnings() {
-				cmdutil.Warnf(c, "%s", output.OneLine(warning))
-			}
-			return o.Print(c.OutOrStdout(), response, func(w io.Writer) { fmt.Fprintf(w, "Saved group %s.\n", d.Name) })
+			return saveGroup(o, c, request, "Saved group "+args[0]+".", nil)
 		},
 	}
-	flags, d := set.Flags(), &f.definition
-	flags.StringVarP(&f.file, "file", "f", "", "YAML or JSON file with the group's settings, or - for standard input")
+	f.registerFile(set)
+	f.register(set)
+	return set
+}
+
+func (f *setFlags) registerFile(c *cobra.Command) {
+	c.Flags().StringVarP(&f.file, "file", "f", "", "YAML or JSON file with the group's settings, or - for standard input")
+}
+
+// register adds --dry-run and the flag of each setting to a command.
+func (f *setFlags) register(c *cobra.Command) {
+	flags, d := c.Flags(), &f.definition
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show the members and waves that the group would have, without saving it")
 	cmdutil.AccountPatternsVar(flags, &d.AccountPatterns, "accounts", nil,
 		"include accounts whose names match these patterns")
 	cmdutil.AccountPatternsVar(flags, &d.ExcludePatterns, "except", nil,
@@ -104,14 +106,23 @@ To change a group that is defined in the bridge configuration, edit that configu
 	flags.BoolVar(&d.Substitute, "substitute", false, "replace placeholders such as ((fairlead.account)) in manifests")
 	for _, names := range flagsBySetting() {
 		for _, alias := range names[1:] {
-			cmdutil.AddFlagAlias(set, alias, names[0])
+			cmdutil.AddFlagAlias(c, alias, names[0])
 		}
 	}
-	return set
 }
 
-// buildDefinition returns the settings of the file, if there is one, overridden by the flags that the user set.
-func (f *setFlags) buildDefinition(c *cobra.Command, name string) (d groupspec.Definition, err error) {
+// buildRequest returns the request that saves the result of buildDefinition.
+func (f *setFlags) buildRequest(c *cobra.Command, base groupspec.Definition) (*adminv1.SetGroupRequest, error) {
+	d, err := f.buildDefinition(c, base)
+	if err != nil {
+		return nil, err
+	}
+	return d.ToSetGroupRequest()
+}
+
+// buildDefinition returns the settings of the file, or else of base, overridden by the flags that the user set.
+func (f *setFlags) buildDefinition(c *cobra.Command, base groupspec.Definition) (d groupspec.Definition, err error) {
+	d, name := base, base.Name
 	fromFlags := f.definition
 	fromFlags.Waves = groupspec.WavesOfSizes(f.waveSizes...)
 	fromFlags.MaximumFailures = groupspec.FormatCount(int(f.maxFailures))
