@@ -97,7 +97,13 @@ func TestConsole_AdmitsOnlyTheBrowserThatUsedTheLink(t *testing.T) {
 	owner.expect(http.StatusForbidden, setGroup, "name=forged&accounts=a", "Sec-Fetch-Site", "cross-site")
 	owner.expect(http.StatusForbidden, setGroup, "name=forged&accounts=a", "Origin", "http://127.0.0.1:1")
 	owner.expect(http.StatusForbidden, setGroup, "name=forged&accounts=a", "Origin", b.URL)
-	owner.expect(http.StatusOK, setGroup, "name=wanted&accounts=a", "Origin", origin)
+	confirmedForm := func(form string) string {
+		_, digest, _ := strings.Cut(owner.expect(http.StatusOK, setGroup, form, "Origin", origin), `name="confirm" value="`)
+		digest, _, _ = strings.Cut(digest, `"`)
+		return form + "&confirm=" + digest
+	}
+	rotatedForm := confirmedForm("name=rotated&accounts=a")
+	owner.expect(http.StatusOK, setGroup, confirmedForm("name=wanted&accounts=a"), "Origin", origin)
 	expectExactOutput(t, "group list -o name", "wanted\n")
 
 	address, err := url.Parse(origin)
@@ -118,7 +124,7 @@ func TestConsole_AdmitsOnlyTheBrowserThatUsedTheLink(t *testing.T) {
 
 	// The proxy logs in again with a rotated token, and the form is not lost.
 	must.NoError(t, os.WriteFile(tokenFile, []byte(adminToken(t, b)), 0o600))
-	owner.expect(http.StatusOK, setGroup, "name=rotated&accounts=a", "Origin", origin)
+	owner.expect(http.StatusOK, setGroup, rotatedForm, "Origin", origin)
 	expectExactOutput(t, "group list -o name", "rotated\nwanted\n")
 }
 
@@ -178,13 +184,14 @@ func (f *clusterFixture) testConsole(t *testing.T) {
 		return err != nil
 	})
 	must.NoError(t, chromedp.Do(browser, chromedp.Navigate(origin+"/console/set-group"),
-		chromedp.SendKeys(chromedp.ID("name"), "shops"), chromedp.SendKeys(chromedp.ID("accounts"), "shop-*")))
+		chromedp.SendKeys(chromedp.ID("name"), "shops"), chromedp.SendKeys(chromedp.ID("accounts"), "shop-*"),
+		chromedp.Click(chromedp.ID("show-preview")), chromedp.WaitVisible(chromedp.ID("save"))))
 
 	// The form was loaded from the first pod, and is submitted to its replacement.
 	pod.Delete(t)
 	f.runPod(t, f.second, podOptions{namespace: "spinnaker", name: "clouddriver-2"})
-	must.NoError(t, chromedp.Do(browser, chromedp.Click(chromedp.CSS(".form .primary")),
-		chromedp.WaitVisible(chromedp.CSS(`form[action$="/delete"]`))))
+	must.NoError(t, chromedp.Do(browser, chromedp.Click(chromedp.ID("save")),
+		chromedp.WaitVisible(chromedp.CSS(`a[href$="/delete"]`))))
 	text, err := chromedp.Run(browser, chromedp.Evaluate[string]("document.body.innerText"))
 	must.NoError(t, err)
 	if !strings.Contains(text, "Bridge second-bridge") {

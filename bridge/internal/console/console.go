@@ -128,26 +128,39 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"GET applications/{name}":       c.handleApplication,
 		"GET groups":                    c.handleGroups,
 		"GET groups/{name}":             c.handleGroup,
-		"POST groups/{name}/lacking":    c.handlePreviewSync,
-		"GET groups/{name}/drift":       c.handlePreviewSync,
-		"GET groups/{name}/edit":        c.handleGroupForm,
-		"GET groups/{name}/delete":      c.handleConfirmDeleteGroup,
-		"POST groups/{name}/sync":       c.handleSync,
-		"POST groups/{name}/delete":     c.handleDeleteGroup,
 		"GET rollouts":                  c.handleRollouts,
 		"GET rollouts/{id}":             c.handleRollout,
 		"GET rollouts/{id}/abort":       c.handleConfirmAbort,
 		"POST rollouts/{id}/abort":      c.handleAbort,
 		"GET rollouts/{id}/rollback":    c.handleConfirmRollback,
 		"POST rollouts/{id}/rollback":   c.handleRollback,
-		"GET set-group":                 c.handleGroupForm,
-		"POST set-group":                c.handleSetGroup,
 		"GET join":                      c.handleJoinForm,
 		"POST join":                     c.handleJoin,
 		"GET join/arrival":              c.handleJoinStatus,
 		"GET join/kubeconfig":           c.handleKubeconfigForm,
 		"POST join/kubeconfig":          c.handleValidateKubeconfig,
 		"POST join/kubeconfig/store":    c.handleStoreKubeconfig,
+
+		"GET set-group":             c.handleCreateGroupForm,
+		"POST set-group":            c.handleSetGroup,
+		"GET groups/{name}/edit":    c.handleEditGroupForm,
+		"POST groups/{name}/edit":   c.handleSetGroup,
+		"GET groups/{name}/drift":   c.handleDrift,
+		"GET groups/{name}/sync":    c.handlePreviewSync,
+		"POST groups/{name}/sync":   c.handleSync,
+		"GET groups/{name}/delete":  c.handleConfirmDeleteGroup,
+		"POST groups/{name}/delete": c.handleDeleteGroup,
+		"GET freezes":               c.handleFreezes,
+		"GET freezes/new":           c.handleFreezeForm,
+		"POST freezes/new":          c.handleFreeze,
+		"GET freezes/lift":          c.handleConfirmUnfreeze,
+		"POST freezes/lift":         c.handleUnfreeze,
+		"GET agents":                c.handleAgents,
+		"GET doctor":                c.handleDoctor,
+		"GET audit":                 c.handleAudit,
+		"GET tokens":                c.handleTokens,
+		"GET tokens/{id}/revoke":    c.handleConfirmRevoke,
+		"POST tokens/{id}/revoke":   c.handleRevoke,
 	}
 }
 
@@ -296,6 +309,8 @@ func httpStatus(err error) int {
 		return http.StatusUnauthorized
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded:
 		return http.StatusServiceUnavailable
+	case connect.CodeAlreadyExists, connect.CodeAborted:
+		return http.StatusConflict
 	case connect.CodeInvalidArgument, connect.CodeFailedPrecondition:
 		return http.StatusBadRequest
 	}

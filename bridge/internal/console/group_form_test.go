@@ -2,124 +2,181 @@ package console_test
 
 import (
 	"encoding/json"
-	"html"
 	"net/http"
 	"net/url"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-var namedInputPattern = regexp.MustCompile(`<input [^>]*?name="(\w+)" value="([^"]*)"([^>]*)>`)
-
-// submittedValues returns what a browser sends for the inputs of a page.
-func submittedValues(page string) url.Values {
-	form := url.Values{}
-	for _, input := range namedInputPattern.FindAllStringSubmatch(page, -1) {
-		if !strings.Contains(input[0], `type="checkbox"`) || strings.Contains(input[3], "checked") {
-			form.Set(input[1], html.UnescapeString(input[2]))
-		}
+// expectDefinition checks the stored definition of a group. It is empty if the group does not exist.
+func (f *fixture) expectDefinition(name, want string) {
+	f.t.Helper()
+	got := f.db.QueryStrings(f.t, `SELECT definition FROM fairlead_group WHERE name = '`+name+`'`)
+	if strings.Join(got, "") != want {
+		f.t.Errorf("group %s:\ngot  %s\nwant %s", name, got, want)
 	}
-	return form
 }
 
-func TestGroupForm_KeepsEverySetting(t *testing.T) {
-	const definition = `{"name":"shops","accounts":["shop-*"],"except":["shop-x"],"zones":["eu"],` +
-		`"labels":{"env":"prod"},"waves":[{"accounts":["shop-1"],"soak":"5m"},"10%"],"maximumFailures":1,` +
+func TestGroupForm(t *testing.T) {
+	db := storetest.Start(t).NewDatabase(t)
+	cfg := bridgetest.NewConfig(t, db.DSN)
+	cfg.Accounts.Groups = config.Groups{{Name: "configured", Accounts: []string{"bank"}, MaxConcurrent: 7}}
+	f := &fixture{t: t, db: db, Bridge: bridgetest.Run(t, cfg)}
+	f.WaitForReady()
+	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "shop-eu-3", "shop-us-1", "bank")
+	b := f.startBrowser(f.createToken("operator", ""))
+	for _, step := range []func(*fixture, *browser){
+		createGroupAfterPreview, editGroupWithConflict, editGroupWithEverySetting, rejectInvalidGroups, checkGroupRoles,
+	} {
+		step(f, b)
+	}
+}
+
+func createGroupAfterPreview(f *fixture, b *browser) {
+	b.open("/console/set-group")
+	b.fillIn("name", "shops", "accounts", "shop-eu-*, shp-us-1")
+	b.follow("#show-preview")
+	b.expectVisible(".preview", "3 accounts in 2 waves", "Wave 1 1 account shop-eu-1", `"shp-us-1" matches no account`)
+	b.inspect("group-create")
+
+	// A definition that was not previewed is not saved.
+	b.fillIn("accounts", "shop-eu-*")
+	b.follow("#save")
+	b.expectVisible("main", "Nothing was saved", "!matches no account")
+	f.expectDefinition("shops", "")
+
+	// Someone else creates the group between the preview and the confirmation.
+	const theirs = `{"name":"shops","accounts":["bank"]}`
+	f.saveGroup(theirs)
+	b.follow("#save")
+	b.expectVisible("main", `"shops" already exists`, "Open shops")
+	f.expectDefinition("shops", theirs)
+
+	b.fillIn("name", "eu-shops")
+	b.follow("#show-preview")
+	b.follow("#save")
+	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-eu-*"],"waves":["1","10%"]}`)
+}
+
+func editGroupWithConflict(f *fixture, b *browser) {
+	b.open("/console/set-group?name=eu-shops")
+	b.expectVisible(".preview", "Current members: 3 accounts", "!Save")
+	b.fillIn("accounts", "shop-*", "except", "shop-eu-2")
+	b.follow("#show-preview")
+	b.expectVisible(".removed", "1 account removed", "shop-eu-2")
+	b.expectVisible(".added", "1 account added", "shop-us-1")
+
+	const theirs = `{"name":"eu-shops","accounts":["shop-eu-*"],"except":["shop-eu-3"],"autoRollback":true}`
+	f.saveGroup(theirs)
+	b.follow("#save")
+	b.expectVisible(".conflict", "admin token changed this group", "stops off on",
+		"Excluded accounts Your value replaces theirs. (not set) shop-eu-3")
+	b.expectVisible(".added", "2 accounts added")
+	b.inspect("group-conflict")
+	f.expectDefinition("eu-shops", theirs)
+	b.follow("#save")
+	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-*"],"except":["shop-eu-2"],"autoRollback":true}`)
+
+	b.open("/console/groups/eu-shops/edit")
+	b.do(chromedp.Click(chromedp.ID("autoRollback")))
+	b.follow("#show-preview")
+	f.callAdmin("DeleteGroup", map[string]any{"name": "eu-shops"})
+	b.follow("#save")
+	b.expectVisible("main", "The group was deleted while you were editing it")
+	f.expectDefinition("eu-shops", "")
+	b.follow("#show-preview")
+	b.follow("#save")
+	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-*"],"except":["shop-eu-2"]}`)
+
+	b.open("/console/groups/eu-shops/delete")
+	b.inspect("group-delete")
+	b.follow(".answer .danger")
+	f.expectDefinition("eu-shops", "")
+}
+
+func editGroupWithEverySetting(f *fixture, b *browser) {
+	// The text of the label and of the zone is ambiguous in the form.
+	const definition = `{"name":"full","accounts":["shop-*"],"except":["shop-x"],"zones":["eu west"],` +
+		`"labels":{"env":"a, b"},"waves":[{"accounts":["shop-1"],"soak":"5m"},"10%"],"maximumFailures":1,` +
 		`"skipAbsent":true,"awaitAbsent":"1m","settle":"2m","maxConcurrent":3,"autoRollback":true,"substitute":true,` +
 		`"values":{"id":9007199254740993,"text":"a, \"b\"\n"},"overrides":[{"labels":{"a":"b"},"values":{"id":1}}]}`
-	f := newFixture(t)
-	quoted, err := json.Marshal(definition)
-	must.NoError(t, err)
-	if code, body := f.Post("/fairlead.admin.v1.AdminService/SetGroup", `{"definition":`+string(quoted)+`}`); code != 200 {
-		t.Fatalf("SetGroup: %d %s", code, body)
-	}
-	operator := f.logIn(f.adminToken())
-	_, page := operator.get("/console/set-group?name=shops")
-	form := submittedValues(page)
+	// The API also accepts YAML, like the configuration file.
+	f.saveGroup(strings.Replace(definition, `"settle":"2m"`, `settle: 2m`, 1))
+	b.open("/console/groups/full/edit")
+	filled := evaluate[[]string](b, `[...new FormData(document.forms.group)].filter(([, v]) => v).map(([k]) => k)`)
 	for key := range new(groupspec.Definition).Fields() {
-		if form.Get(key) == "" {
-			t.Errorf("the form has no value for %s", key)
+		if key != "name" && !slices.Contains(filled, key) {
+			f.t.Errorf("the form has no value for %s", key)
 		}
 	}
-	form.Set("maxConcurrent", "4")
-	if code, text := operator.post("/console/set-group", form); code != http.StatusOK {
-		t.Fatalf("saving: %d %s", code, text)
-	}
-	var list struct{ Groups []struct{ Definition string } }
-	_, body := f.Post("/fairlead.admin.v1.AdminService/ListGroups", "{}")
-	must.NoError(t, json.Unmarshal([]byte(body), &list))
-	if want := strings.Replace(definition, `"maxConcurrent":3`, `"maxConcurrent":4`, 1); list.Groups[0].Definition != want {
-		t.Errorf("got  %s\nwant %s", list.Groups[0].Definition, want)
-	}
+	b.fillIn("maxConcurrent", "4")
+	b.follow("#show-preview")
+	b.inspect("group-edit")
+	b.follow("#save")
+	f.expectDefinition("full", strings.Replace(definition, `"maxConcurrent":3`, `"maxConcurrent":4`, 1))
 
-	form.Set("waves", `[{"size": 1, "sok": "5m"}]`)
-	if code, text := operator.post("/console/set-group", form); code != http.StatusBadRequest ||
-		!strings.Contains(text, "The waves are invalid: unknown field") {
-		t.Errorf("an unknown key: %d %s", code, text)
-	}
+	// A form that lacks inputs, such as one from another bridge version, keeps their settings.
+	var current struct{ Definition, Revision string }
+	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("GetGroupDefinition", map[string]any{"name": "full"})), &current))
+	f.logIn(f.adminToken()).previewAndConfirm("/console/groups/full/edit",
+		url.Values{"base": {current.Definition}, "revision": {current.Revision}, "maxConcurrent": {"3"}})
+	f.expectDefinition("full", definition)
 }
 
-func TestGroupForm_CreatesEditsAndDeletes(t *testing.T) {
-	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "bank")
-	f.WaitFor("the accounts are known", func() bool {
-		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Contains(body, "shop-eu-1") && strings.Contains(body, "shop-eu-2") &&
-			strings.Contains(body, "bank")
-	})
-	operator, viewer := f.logIn(f.adminToken()), f.logIn(f.createToken("viewer", ""))
-	form := url.Values{"name": {"eu-shops"}, "accounts": {"shop-eu-*"}, "waves": {"1, 10%"}, "labels": {""}}
-	if code, _ := viewer.post("/console/set-group", form); code != http.StatusForbidden {
-		t.Errorf("a viewer: %d", code)
-	}
-	wrong := url.Values{"name": {"eu-shops"}, "accounts": {"shop-eu-*"}, "waves": {"a few"}}
-	if code, text := operator.post("/console/set-group", wrong); code != http.StatusBadRequest ||
-		!strings.Contains(text, "waves") || !strings.Contains(text, `value="shop-eu-*"`) ||
-		strings.Contains(text, "value:1:") {
-		t.Errorf("invalid waves: %d %s", code, text)
-	}
-	for _, field := range []string{"accounts", "except"} {
-		spaced := url.Values{"name": {"eu-shops"}, "accounts": {"*"}}
-		spaced.Set(field, "shop-eu-1 shop-eu-2")
-		if code, text := operator.post("/console/set-group", spaced); code != http.StatusBadRequest ||
-			!strings.Contains(text, "with commas") {
-			t.Errorf("%s separated by spaces: %d %s", field, code, text)
-		}
-	}
-	code, text := operator.post("/console/set-group", form)
-	if code != http.StatusOK || !strings.Contains(text, "shop-eu-2") || strings.Contains(text, "bank") {
-		t.Errorf("the group: %d %s", code, text)
-	}
-	if _, text := operator.get("/console/set-group?name=eu-shops"); !strings.Contains(text, `value="shop-eu-*"`) ||
-		!strings.Contains(text, "Edit group eu-shops") {
-		t.Errorf("the form of the group: %s", text)
-	}
-	form.Set("except", "shop-eu-2")
-	form.Set("there", "1")
-	if code, text := operator.post("/console/set-group", form); code != http.StatusOK ||
-		strings.Contains(text, `data-key="shop-eu-2"`) {
-		t.Errorf("after a change: %s", text)
-	}
-	if code, text := operator.post("/console/groups/eu-shops/delete", nil); code != http.StatusOK ||
-		strings.Contains(text, "eu-shops") {
-		t.Errorf("after it was deleted: %d %s", code, text)
-	}
-}
-
-func TestCreateGroup_RejectsExistingName(t *testing.T) {
-	f := newFixture(t)
-	f.addGroup()
+func rejectInvalidGroups(f *fixture, _ *browser) {
 	operator := f.logIn(f.adminToken())
-	code, text := operator.post("/console/set-group", url.Values{"name": {"everywhere"}, "accounts": {"shop-1"}})
-	if code != http.StatusConflict || !strings.Contains(text, "already exists") ||
-		!strings.Contains(text, `value="shop-1"`) {
-		t.Errorf("want a conflict and the submitted form, got %d %s", code, text)
+	for input, want := range map[string]string{
+		"waves=a few":                      `Waves: invalid value "a"`,
+		`waves=[{"size": 1, "sok": "5m"}]`: `Waves: unknown field "sok"`,
+		"maxConcurrent=-1":                 `Maximum concurrency: invalid value "-1"`,
+		"settle=soon":                      "Readiness timeout: ",
+		"labels=prod":                      `Labels: invalid value "prod"`,
+		"except=shop-eu-1 shop-eu-2":       "with commas",
+		"name=bank":                        "already used by account",
+		"name=configured":                  "defined in the bridge configuration",
+	} {
+		operator.expectPost("/console/set-group", input+"&name=new&accounts=shop-eu-*", http.StatusBadRequest, want,
+			`value="shop-eu-*"`, "!value:1:", `!id="save"`)
 	}
-	if _, text := operator.get("/console/set-group?name=everywhere"); !strings.Contains(text, `value="*"`) {
-		t.Errorf("the existing group was changed: %s", text)
+	for _, action := range []string{"edit", "delete"} {
+		operator.expectPage("/console/groups/configured/"+action, http.StatusOK, "is read-only", "accounts.groups",
+			"Maximum concurrency", "!<form")
+		operator.expectPage("/console/groups/nowhere/"+action, http.StatusNotFound)
 	}
+	operator.expectPost("/console/groups/configured/delete", "", http.StatusBadRequest, "bridge configuration")
+	operator.expectPost("/console/groups/shops/edit", "accounts=*", http.StatusBadRequest, "incomplete")
+}
+
+func checkGroupRoles(f *fixture, _ *browser) {
+	viewer, manager := f.logIn(f.createToken("viewer", "")), f.logIn(f.createToken("account-manager", "shop*"))
+	viewer.expectPage("/console/groups", http.StatusOK, "!set-group")
+	viewer.expectPage("/console/set-group", http.StatusForbidden)
+	viewer.expectPost("/console/set-group", "name=shop-mine&accounts=shop-eu-*", http.StatusForbidden)
+	manager.expectPost("/console/set-group", "name=shop-mine&accounts=*", http.StatusForbidden, `value="shop-mine"`)
+	manager.previewAndConfirm("/console/set-group", url.Values{"name": {"shop-mine"}, "accounts": {"shop-eu-*"}})
+	f.expectDefinition("shop-mine", `{"name":"shop-mine","accounts":["shop-eu-*"]}`)
+	manager.expectPage("/console/groups/shop-mine/edit", http.StatusOK)
+
+	// The manager has permission on the name of this group, but not on its member.
+	var shops struct{ Revision string }
+	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("GetGroupDefinition", map[string]any{"name": "shops"})), &shops))
+	for _, user := range []*httpClient{viewer, manager} {
+		for _, action := range []string{"edit", "delete", "drift", "sync"} {
+			user.expectPage("/console/groups/shops/"+action, http.StatusForbidden)
+		}
+		user.expectPost("/console/groups/shops/edit", "base={}&accounts=shop-*&revision="+shops.Revision,
+			http.StatusForbidden)
+		user.expectPost("/console/groups/shops/delete", "", http.StatusForbidden)
+		user.expectPost("/console/groups/shops/sync", "accounts=bank", http.StatusForbidden)
+	}
+	f.expectDefinition("shops", `{"name":"shops","accounts":["bank"]}`)
 }

@@ -1,48 +1,160 @@
 package console
 
 import (
-	"context"
+	"cmp"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// syncPage is the template data for the result of a sync or its preview.
+// maxSyncRows limits the rows of each list on the sync page.
+const maxSyncRows = 200
+
+// syncPage is the template data for the preview of a sync, or for a sync that ended without a rollout.
 type syncPage struct {
-	Name       string
-	SyncResult *adminv1.SyncGroupResponse
-	// SyncApplied is true after a sync and false after a preview.
-	SyncApplied bool
-	// OutOfSyncAccountCount is the number of accounts in SyncResult that were out of sync.
-	OutOfSyncAccountCount int
+	Name string
+	// ErrorMessage is why the preview or the sync failed.
+	ErrorMessage string
+	// RolloutID is the rollout that the sync has started.
+	RolloutID string
+	// IsResult is true after a sync, and false for a preview.
+	IsResult bool
+
+	// Changes lists what the sync would change, and Problems lists what it cannot check or change.
+	Changes, Problems []syncRow
+	OmittedRowCount   int
+	Skipped           []skippedResource
+	// Accounts lists the members that the sync would change.
+	Accounts []string
+	// BlockedCount counts the members that have only problems, and InSyncCount the members that need no change.
+	BlockedCount, InSyncCount, ResourceCount int
 }
 
-// handlePreviewSync shows what a sync would change, and handleSync runs the sync.
-func (c *Console) handlePreviewSync(req *pageRequest) error { return c.syncGroup(req, true) }
-func (c *Console) handleSync(req *pageRequest) error        { return c.syncGroup(req, false) }
+// syncRow is a result that several members share. It covers every resource for which exactly those members have it.
+type syncRow struct {
+	Resources []string
+	// Result is "Create" or "Update" for a change, and the reason for a problem.
+	Result  string
+	Members nameList
+}
 
-func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
-	ctx := req.Context()
-	if !dryRun {
-		// Detach the sync from the HTTP request, because a sync can outlast the timeout of a browser or proxy. The new
-		// context is canceled when the user's token is no longer valid.
-		var cancel func()
-		ctx, cancel = c.backend.RequestContext(req.WithContext(context.WithoutCancel(ctx)), req.user)
-		defer cancel()
-	}
+// skippedResource is a resource whose stored state is outdated.
+type skippedResource struct{ Name, Cause string }
+
+// IsInSync reports whether every member is known to have every resource.
+func (p *syncPage) IsInSync() bool {
+	return p.InSyncCount > 0 && p.ResourceCount > 0 && len(p.Changes)+len(p.Problems)+len(p.Skipped) == 0
+}
+
+// handlePreviewSync dry-runs a sync, and asks the user to confirm its changes.
+func (c *Console) handlePreviewSync(req *pageRequest) error {
 	name := req.PathValue("name")
-	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: name, DryRun: dryRun}))
-	if err != nil {
+	if _, err := c.loadManagedGroup(req, name); err != nil {
 		return err
 	}
-	p := syncPage{Name: name, SyncResult: r.Msg, SyncApplied: !dryRun}
-	for _, a := range r.Msg.GetAccounts() {
-		if len(a.GetLacked()) > 0 {
-			p.OutOfSyncAccountCount++
+	return c.syncGroup(req, &adminv1.SyncGroupRequest{Group: name, DryRun: true},
+		"Finding out what a sync would change. This can take a few minutes.")
+}
+
+// handleSync syncs the members that the preview listed. The bridge runs the sync in the background, and the browser
+// follows it on the page of its rollout.
+func (c *Console) handleSync(req *pageRequest) error {
+	name, accounts := req.PathValue("name"), splitPatterns(req.PostFormValue("accounts"))
+	if len(accounts) == 0 { // The API would sync all members, which nobody has confirmed.
+		if _, err := c.loadManagedGroup(req, name); err != nil {
+			return err
+		}
+		http.Redirect(req.w, req.Request, pagePath("groups", name, "sync"), http.StatusSeeOther)
+		return nil
+	}
+	return c.syncGroup(req, &adminv1.SyncGroupRequest{Group: name, Accounts: accounts, NoWait: true},
+		"Starting the sync. It continues if you leave this page.")
+}
+
+func (c *Console) syncGroup(req *pageRequest, request *adminv1.SyncGroupRequest, waitingMessage string) error {
+	p, status := &syncPage{Name: request.GetGroup(), IsResult: !request.GetDryRun()}, http.StatusOK
+	layout := page{Title: "Sync " + p.Name, ActiveTab: "groups", DisableAutoRefresh: true, Body: p}
+	isWaiting := c.whileWaiting(req, layout, waitingMessage, func() {
+		r, err := c.api.SyncGroup(req.Context(), connect.NewRequest(request))
+		if err != nil {
+			status, p.ErrorMessage = httpStatus(err), errorMessage(err)
+			return
+		}
+		p.setResult(r.Msg)
+	})
+	if p.RolloutID != "" && !isWaiting {
+		http.Redirect(req.w, req.Request, pagePath("rollouts", p.RolloutID), http.StatusSeeOther)
+		return nil
+	}
+	return c.render(req, status, "group_sync", layout)
+}
+
+func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
+	p.RolloutID, p.ErrorMessage, p.ResourceCount = r.GetRolloutId(), r.GetError(), int(r.GetObjects())
+	for _, key := range r.GetOutdated() {
+		p.Skipped = append(p.Skipped, skippedResource{formatResourceKey(key), cmp.Or(r.GetOutdatedCauses()[key],
+			"it changed after its last deploy, or no member runs it; deploy the version that you want")})
+	}
+	changes, problems := map[syncOutcome][]string{}, map[syncOutcome][]string{}
+	for _, a := range r.GetAccounts() {
+		hasChange := false
+		for _, l := range a.GetLacked() {
+			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l.GetProblem(), a.GetName())}, problems
+			if l.GetProblem() == "" {
+				outcome.result, members, hasChange = "Update", changes, true
+				if l.GetMissing() {
+					outcome.result = "Create"
+				}
+			}
+			members[outcome] = append(members[outcome], a.GetName())
+		}
+		switch {
+		case hasChange:
+			p.Accounts = append(p.Accounts, a.GetName())
+		case len(a.GetLacked()) > 0:
+			p.BlockedCount++
+		default:
+			p.InSyncCount++
 		}
 	}
-	return c.render(req, http.StatusOK, "group_sync", page{Title: "Drift of " + name, ActiveTab: "groups", Body: p,
-		DisableAutoRefresh: true})
+	p.Changes, p.Problems = p.foldRows(changes), p.foldRows(problems)
+}
+
+// generalizeProblem removes the name and the times from the message about a disconnected agent, so that all
+// disconnected members share one row.
+func generalizeProblem(problem, account string) string {
+	if strings.HasPrefix(problem, fmt.Sprintf("agent for account %q is not connected", account)) {
+		return "the agent is not connected"
+	}
+	return problem
+}
+
+// syncOutcome is the result for one resource.
+type syncOutcome struct{ resource, result string }
+
+// foldRows merges the resources that have the same result in the same members. The largest rows come first.
+func (p *syncPage) foldRows(membersByOutcome map[syncOutcome][]string) (rows []syncRow) {
+	indexByKey := map[string]int{}
+	for outcome, members := range membersByOutcome {
+		key := outcome.result + "\n" + strings.Join(members, "\n")
+		if _, found := indexByKey[key]; !found {
+			indexByKey[key], rows = len(rows), append(rows, syncRow{Result: outcome.result, Members: newNameList(members)})
+		}
+		row := &rows[indexByKey[key]]
+		row.Resources = append(row.Resources, formatResourceKey(outcome.resource))
+	}
+	for _, row := range rows {
+		slices.Sort(row.Resources)
+	}
+	slices.SortFunc(rows, func(a, b syncRow) int {
+		return cmp.Or(cmp.Compare(b.Members.Len(), a.Members.Len()), slices.Compare(a.Resources, b.Resources),
+			strings.Compare(a.Result, b.Result))
+	})
+	p.OmittedRowCount += max(0, len(rows)-maxSyncRows)
+	return rows[:min(len(rows), maxSyncRows)]
 }

@@ -233,7 +233,7 @@ func TestConsole_KeepsAccountNamesAsText(t *testing.T) {
 	_, list := r.get("/console/accounts")
 	followLink(list, `href="(/console/accounts/[^"]+)"`)
 
-	r.post("/console/set-group", url.Values{"name": {"EU shops"}, "accounts": {name + ", other"}})
+	r.previewAndConfirm("/console/set-group", url.Values{"name": {"EU shops"}, "accounts": {name + ", other"}})
 	if code, text := r.get("/console/groups/EU%20shops"); code != http.StatusOK ||
 		!strings.Contains(text, `href="/console/accounts/ops@eks`) {
 		t.Errorf("the group does not list its member: %d %s", code, text)
