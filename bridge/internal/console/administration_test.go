@@ -68,7 +68,7 @@ func freezeAccounts(f *fixture, u administrationUsers) {
 	u.do(chromedp.Click(chromedp.ID("unmatched")))
 	u.follow("#save")
 	f.expectFreezes("prod-* prod-eu-1 stagin")
-	u.expectVisible("tbody", "stagin No account")
+	u.expectVisible("tbody", "prod-* 3 accounts, 1 group", "stagin No account")
 	u.inspect("freezes")
 
 	for input, want := range map[string]string{

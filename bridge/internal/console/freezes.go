@@ -28,7 +28,9 @@ type freezesPage struct {
 type freezeRow struct {
 	*adminv1.Freeze
 
-	CanLift bool
+	// AccountCount and GroupCount count the matches. Freeze.Accounts does not tell accounts and groups apart.
+	AccountCount, GroupCount int
+	CanLift                  bool
 }
 
 // End returns when the freeze ends.
@@ -70,7 +72,15 @@ func (c *Console) handleFreezes(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	var targets freezeTargets
+	if len(rows) > 0 {
+		if targets, err = c.loadFreezeTargets(req); err != nil {
+			return err
+		}
+	}
 	for i := range rows {
+		accounts, groups := targets.match(rows[i].GetPattern())
+		rows[i].AccountCount, rows[i].GroupCount = len(accounts), len(groups)
 		rows[i].CanLift = c.authorizeFreeze(req, rows[i].GetPattern()) == nil
 	}
 	message := map[string]string{

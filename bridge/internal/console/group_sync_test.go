@@ -3,6 +3,7 @@ package console_test
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -34,14 +35,18 @@ type fakeConfigMaps struct {
 	live sync.Map
 	// failures has a *linkv1.Failure for the dry runs and changes of an account.
 	failures sync.Map
-	// operations is locked to hold back all operations.
-	operations sync.Mutex
+	// operations is locked to hold back all operations, and writes to hold back dry runs and changes.
+	operations, writes sync.Mutex
 }
 
 func (c *fakeConfigMaps) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	c.operations.Lock()
 	defer c.operations.Unlock()
 	op, account := start.GetOperation(), start.GetAccount()
+	if op.GetGet() == nil {
+		c.writes.Lock()
+		defer c.writes.Unlock()
+	}
 	failure, hasFailure := c.failures.Load(account)
 	switch live, exists := c.live.Load(account); {
 	case op.GetGet() != nil && exists:
@@ -88,7 +93,7 @@ func newDeployedGroup(t *testing.T, n int) (*fixture, *fakeConfigMaps) {
 	return f, clusters
 }
 
-// waitForSyncs waits until the states of the syncs that have ended are the given ones, oldest first.
+// waitForSyncs waits until the states of the syncs are the given ones, oldest first.
 func (f *fixture) waitForSyncs(states string) {
 	f.t.Helper()
 	f.WaitFor("the syncs are "+states, func() bool {
@@ -134,6 +139,13 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 	b.expectVisible("#changes", "Create 1 cluster configmap/shop/settings "+missing, "Update")
 	b.expectVisible("#not-synced", "2 clusters The agent is not connected", "<script>", rejecting)
 	b.inspect("group-sync")
+	if *screenshotDir != "" {
+		b.open("/console/groups/shops/edit")
+		b.fillIn("except", "*7")
+		b.follow("#show-preview")
+		b.saveScreenshots("group-edit-fleet")
+		b.open("/console/groups/shops/sync")
+	}
 
 	// A cluster that falls behind after the preview is not changed, because nobody has confirmed that.
 	late := clusters.names[n-1]
@@ -151,6 +163,7 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 		}
 	}
 	checkSlowSync(f, clusters, late)
+	checkSyncStopsOnRevocation(f, clusters, late)
 }
 
 // checkSlowSync starts a sync of an account while the clusters do not respond, and disconnects.
@@ -179,6 +192,24 @@ func checkSlowSync(f *fixture, clusters *fakeConfigMaps, account string) {
 	})
 	release()
 	f.waitForSyncs("complete complete")
+}
+
+func checkSyncStopsOnRevocation(f *fixture, clusters *fakeConfigMaps, account string) {
+	clusters.live.Delete(account)
+	clusters.writes.Lock()
+	defer clusters.writes.Unlock()
+	var user struct{ ID, Token string }
+	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("CreateToken", map[string]any{"role": "operator"})), &user))
+	if _, body := f.WithToken(user.Token).Post("/fairlead.admin.v1.AdminService/SyncGroup",
+		`{"group":"shops","accounts":["`+account+`"],"noWait":true}`); !strings.Contains(body, "rolloutId") {
+		f.t.Fatalf("want the ID of the rollout, got %s", body)
+	}
+	f.waitForSyncs("complete complete running")
+	f.callAdmin("RevokeToken", map[string]any{"id": user.ID})
+	f.WaitFor("the sync has stopped", func() bool {
+		return len(f.db.QueryStrings(f.t, `SELECT id FROM fairlead_group_change
+ WHERE verb = 'sync' AND state IN ('stopped', 'refused') AND plan LIKE '%canceled%'`)) == 1
+	})
 }
 
 func TestDriftPage_ReplacesWaitingMessageWithResult(t *testing.T) {

@@ -40,13 +40,13 @@ func (g *Groups) PreviewDefinition(spec *groupspec.Spec) (DefinitionPreview, err
 	slices.Sort(p.Added)
 	slices.Sort(p.Removed)
 	names := accountNames(all)
-	p.Warnings = slices.Concat(unmatchedPatterns("accounts", spec.Accounts, names),
-		unmatchedPatterns("except", spec.Except, names), g.valueWarnings(spec))
+	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
+		unmatchedPatterns("excluded pattern", spec.Except, names), g.valueWarnings(spec))
 	return p, nil
 }
 
-// unmatchedPatterns returns a warning that names the patterns of a setting that match no account, if there are any.
-func unmatchedPatterns(setting string, patterns, accounts []string) []string {
+// unmatchedPatterns returns warnings about the patterns that match no account. noun describes one pattern.
+func unmatchedPatterns(noun string, patterns, accounts []string) []string {
 	const maxListedPatterns = 5
 	unmatched := slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
 		return slices.ContainsFunc(accounts, func(name string) bool { return glob.Match(pattern, name) })
@@ -54,9 +54,9 @@ func unmatchedPatterns(setting string, patterns, accounts []string) []string {
 	var warnings []string
 	for i, pattern := range unmatched {
 		if i == maxListedPatterns {
-			return append(warnings, fmt.Sprintf("%s: %d more patterns match no account", setting, len(unmatched)-i))
+			return append(warnings, fmt.Sprintf("%d more %ss match no account", len(unmatched)-i, noun))
 		}
-		warnings = append(warnings, fmt.Sprintf("%s: %q matches no account", setting, pattern))
+		warnings = append(warnings, fmt.Sprintf("the %s %q matches no account", noun, pattern))
 	}
 	return warnings
 }
