@@ -15,10 +15,10 @@ func groupEditCommand(o *cmdutil.Options) *cobra.Command {
 	var f setFlags
 	edit := &cobra.Command{
 		Use:   "edit GROUP",
-		Short: "Change some settings of a group",
-		Long: `Change the settings that the flags name, and keep all other settings. A list replaces the whole list.
-The command shows the accounts that join and leave the group. It fails, and changes nothing, if
-someone else changes the group at the same time.`,
+		Short: "Update some settings of a group",
+		Long: `Change the settings that the flags name, and keep all other settings. A list replaces the whole
+list. The command shows the accounts that join and leave the group. It fails, and changes nothing,
+if someone else changes the group at the same time.`,
 		Example: `  fairlead group edit eu-shops --except 'shop-eu-test-*' --dry-run
   fairlead group edit eu-shops --max-concurrent 20 --auto-rollback=false`,
 		Args: cmdutil.RangeArgs(1, 1),
