@@ -51,14 +51,14 @@ func (r *httpClient) previewAndConfirm(path string, form url.Values) (code int, 
 	return r.post(path, form)
 }
 
-// expectPage checks the status of a page and its HTML. A text that starts with "!" must be absent.
-func (r *httpClient) expectPage(path string, status int, texts ...string) {
+// expectGet checks the status of a page and its HTML. A text that starts with "!" must be absent.
+func (r *httpClient) expectGet(path string, status int, texts ...string) {
 	r.t.Helper()
 	code, page := r.get(path)
 	r.checkResponse("GET "+path, code, status, page, texts)
 }
 
-// expectPost is like expectPage, but submits a form that is given as a query string.
+// expectPost is like expectGet, but submits a form that is given as a query string.
 func (r *httpClient) expectPost(path, query string, status int, texts ...string) {
 	r.t.Helper()
 	form, err := url.ParseQuery(query)
@@ -105,8 +105,8 @@ func (b *browser) fillIn(pairs ...string) {
 	}
 }
 
-// follow clicks an element, and waits until the next page has loaded.
-func (b *browser) follow(selector string) {
+// clickAndLoad clicks an element, and waits until the next page has loaded.
+func (b *browser) clickAndLoad(selector string) {
 	b.t.Helper()
 	b.do(chromedp.Evaluate[chromedp.Void](`document.documentElement.dataset.previous = ""; void 0`))
 	clickLive(b, chromedp.CSS(selector))

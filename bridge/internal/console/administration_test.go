@@ -50,23 +50,23 @@ func (f *fixture) expectFreezes(patterns string) {
 func freezeAccounts(f *fixture, u administrationUsers) {
 	u.open("/console/freezes/new?account=prod-eu-1")
 	u.fillIn("end", "3h", "reason", maliciousHTML)
-	u.follow("#show-preview")
+	u.clickAndLoad("#show-preview")
 	u.expectVisible(".preview", "(in 3h)", "1 account prod-eu-1", "1 group with frozen members", "prod-eu-all")
 	f.expectFreezes("")
-	u.follow("#save")
+	u.clickAndLoad("#save")
 	u.expectVisible("main", "The freeze was saved", "prod-eu-1 1 account", maliciousHTML)
 
-	u.follow(`a[href="/console/freezes/new"]`)
+	u.clickAndLoad(`a[href="/console/freezes/new"]`)
 	u.fillIn("patterns", "prod-eu-1, prod-*, stagin", "reason", "Database migration")
-	u.follow("#show-preview")
+	u.clickAndLoad("#show-preview")
 	u.expectVisible(".preview", "No account or group matches stagin", "This replaces the freeze on prod-eu-1",
 		"3 accounts")
 	u.inspect("freeze-form")
-	u.follow("#save")
+	u.clickAndLoad("#save")
 	u.expectVisible("#form-error", `"stagin" matches no account`)
 	f.expectFreezes("prod-eu-1")
 	u.do(chromedp.Click(chromedp.ID("unmatched")))
-	u.follow("#save")
+	u.clickAndLoad("#save")
 	f.expectFreezes("prod-* prod-eu-1 stagin")
 	u.expectVisible("tbody", "prod-* 3 accounts, 1 group", "stagin No account")
 	u.inspect("freezes")
@@ -84,28 +84,28 @@ func freezeAccounts(f *fixture, u administrationUsers) {
 }
 
 func checkFreezeRoles(f *fixture, u administrationUsers) {
-	u.viewer.expectPage("/console/freezes", http.StatusOK, "Database migration", "!/freezes/new", "!Unfreeze")
-	u.viewer.expectPage("/console/freezes/new", http.StatusForbidden)
-	u.manager.expectPage("/console/freezes", http.StatusOK, "Unfreeze prod-eu-1", "!Unfreeze prod-*")
+	u.viewer.expectGet("/console/freezes", http.StatusOK, "Database migration", "!/freezes/new", "!Unfreeze")
+	u.viewer.expectGet("/console/freezes/new", http.StatusForbidden)
+	u.manager.expectGet("/console/freezes", http.StatusOK, "Unfreeze prod-eu-1", "!Unfreeze prod-*")
 	u.manager.expectPost("/console/freezes/new", "patterns=prod-eu-2&end=1h&reason=test", http.StatusOK, `id="save"`)
 	for _, user := range []*httpClient{u.viewer, u.manager} {
 		for _, pattern := range []string{"prod-*", "prod-eu-all"} {
 			user.expectPost("/console/freezes/new", "end=1h&reason=test&patterns="+pattern, http.StatusForbidden)
 		}
-		user.expectPage("/console/freezes/lift?pattern=prod-*", http.StatusForbidden)
+		user.expectGet("/console/freezes/lift?pattern=prod-*", http.StatusForbidden)
 		user.expectPost("/console/freezes/lift?pattern=prod-*", "", http.StatusForbidden)
 	}
 	f.expectFreezes("prod-* prod-eu-1 stagin")
 }
 
 func liftFreeze(f *fixture, u administrationUsers) {
-	u.follow(`[aria-label="Unfreeze prod-*"]`)
+	u.clickAndLoad(`[aria-label="Unfreeze prod-*"]`)
 	u.expectVisible("#released", "2 accounts and 1 group", "prod-eu-2 prod-us")
 	u.expectVisible("#still-frozen", "prod-eu-1")
 	u.inspect("unfreeze")
-	u.follow("#save")
+	u.clickAndLoad("#save")
 	f.expectFreezes("prod-eu-1 stagin")
-	u.operator.expectPage("/console/freezes/lift?pattern=prod-*", http.StatusNotFound, "is not frozen")
+	u.operator.expectGet("/console/freezes/lift?pattern=prod-*", http.StatusNotFound, "is not frozen")
 }
 
 func checkAgentsPage(f *fixture, u administrationUsers) {
@@ -125,7 +125,7 @@ func checkAgentsPage(f *fixture, u administrationUsers) {
 	u.waitFor(names + ` === "agent-eu-1 agent-eu-2"`)
 	u.fillIn("q", "staging")
 	u.waitFor(names + ` === "agent-eu-1" && location.search.includes("version=v1.2.0")`)
-	u.viewer.expectPage("/console/agents?status=outdated", http.StatusOK, "1 of 5 agents", "older than this bridge")
+	u.viewer.expectGet("/console/agents?status=outdated", http.StatusOK, "1 of 5 agents", "older than this bridge")
 }
 
 func checkDoctorPage(_ *fixture, u administrationUsers) {
@@ -134,7 +134,7 @@ func checkDoctorPage(_ *fixture, u administrationUsers) {
 	u.expectVisible("#passed", "database")
 	u.expectVisible("#skipped", "fairlead doctor --profile")
 	u.inspect("doctor")
-	u.viewer.expectPage("/console/doctor", http.StatusOK, "verdict bad", "!data-refresh")
+	u.viewer.expectGet("/console/doctor", http.StatusOK, "verdict bad", "!data-refresh")
 }
 
 func checkAuditPage(f *fixture, u administrationUsers) {
@@ -153,7 +153,7 @@ func checkAuditPage(f *fixture, u administrationUsers) {
 		strings.Join(rows, ", "))
 	u.open("/console/audit?user=ada_")
 	u.expectVisible("#audit", "edge-59", "edge-10", "!edge-09")
-	u.follow("#older")
+	u.clickAndLoad("#older")
 	u.expectVisible("main", "edge-09", "edge-00", "Newest", "!edge-10", "!Older", "!prod-")
 	for query, texts := range map[string][]string{
 		"user=admin+token&type=group.": {"Save group", "!Create token"},
@@ -161,9 +161,9 @@ func checkAuditPage(f *fixture, u administrationUsers) {
 		"target=edge-07":               {"edge-07", "!edge-08"},
 		"since=1h":                     {"Save group", "!edge-"},
 	} {
-		u.viewer.expectPage("/console/audit?"+query, http.StatusOK, texts...)
+		u.viewer.expectGet("/console/audit?"+query, http.StatusOK, texts...)
 	}
-	u.viewer.expectPage("/console/audit?before=x", http.StatusBadRequest, "must be the ID")
+	u.viewer.expectGet("/console/audit?before=x", http.StatusBadRequest, "must be the ID")
 }
 
 func revokeTokens(f *fixture, u administrationUsers) {
@@ -172,20 +172,20 @@ func revokeTokens(f *fixture, u administrationUsers) {
 	}
 	f.callAdmin("CreateToken", map[string]any{"accounts": []string{"prod-eu-3"}, "description": "new cluster"})
 	agent, viewer := find(`description = 'new cluster'`), find(`role = 'viewer'`)
-	u.viewer.expectPage("/console/tokens", http.StatusOK, "new cluster", "!Revoke")
-	u.manager.expectPage("/console/tokens", http.StatusOK, "Revoke "+agent, "!Revoke "+viewer)
+	u.viewer.expectGet("/console/tokens", http.StatusOK, "new cluster", "!Revoke")
+	u.manager.expectGet("/console/tokens", http.StatusOK, "Revoke "+agent, "!Revoke "+viewer)
 	for _, user := range []*httpClient{u.viewer, u.manager} {
-		user.expectPage("/console/tokens/"+viewer+"/revoke", http.StatusForbidden)
+		user.expectGet("/console/tokens/"+viewer+"/revoke", http.StatusForbidden)
 		user.expectPost("/console/tokens/"+viewer+"/revoke", "", http.StatusForbidden)
 	}
 	u.manager.expectPost("/console/tokens/"+agent+"/revoke", "", http.StatusOK, "The token was revoked", "!"+agent)
-	u.manager.expectPage("/console/tokens?all=1&q=cluster", http.StatusOK, agent, "Revoked", "!"+viewer)
+	u.manager.expectGet("/console/tokens?all=1&q=cluster", http.StatusOK, agent, "Revoked", "!"+viewer)
 
 	u.open("/console/tokens")
 	u.inspect("tokens")
-	u.follow(`[aria-label="Revoke ` + find(`role = 'operator'`) + `"]`)
+	u.clickAndLoad(`[aria-label="Revoke ` + find(`role = 'operator'`) + `"]`)
 	u.expectVisible("main", "You are logged in with this token")
 	u.inspect("token-revoke")
-	u.follow("#save")
+	u.clickAndLoad("#save")
 	u.do(chromedp.WaitVisible(chromedp.ID("token")))
 }

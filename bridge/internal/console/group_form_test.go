@@ -44,26 +44,26 @@ func TestGroupForm(t *testing.T) {
 func createGroupAfterPreview(f *fixture, b *browser) {
 	b.open("/console/set-group")
 	b.fillIn("name", "shops", "accounts", "shop-eu-*, shp-us-1")
-	b.follow("#show-preview")
+	b.clickAndLoad("#show-preview")
 	b.expectVisible(".preview", "3 accounts in 2 waves", "Wave 1 1 account shop-eu-1", `"shp-us-1" matches no account`)
 	b.inspect("group-create")
 
 	// A definition that was not previewed is not saved.
 	b.fillIn("accounts", "shop-eu-*")
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	b.expectVisible("main", "Nothing was saved", "!matches no account")
 	f.expectDefinition("shops", "")
 
 	// Someone else creates the group between the preview and the confirmation.
 	const theirs = `{"name":"shops","accounts":["bank"]}`
 	f.saveGroup(theirs)
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	b.expectVisible("main", `"shops" already exists`, "Open shops")
 	f.expectDefinition("shops", theirs)
 
 	b.fillIn("name", "eu-shops")
-	b.follow("#show-preview")
-	b.follow("#save")
+	b.clickAndLoad("#show-preview")
+	b.clickAndLoad("#save")
 	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-eu-*"],"waves":["1","10%"]}`)
 }
 
@@ -71,35 +71,35 @@ func editGroupWithConflict(f *fixture, b *browser) {
 	b.open("/console/set-group?name=eu-shops")
 	b.expectVisible(".preview", "Current members: 3 accounts", "!Save")
 	b.fillIn("accounts", "shop-*", "except", "shop-eu-2")
-	b.follow("#show-preview")
+	b.clickAndLoad("#show-preview")
 	b.expectVisible(".removed", "1 account removed", "shop-eu-2")
 	b.expectVisible(".added", "1 account added", "shop-us-1")
 
 	const theirs = `{"name":"eu-shops","accounts":["shop-eu-*"],"except":["shop-eu-3"],"autoRollback":true}`
 	f.saveGroup(theirs)
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	b.expectVisible(".conflict", "admin token changed this group", "stops off on",
 		"Excluded accounts Your value replaces theirs. (not set) shop-eu-3")
 	b.expectVisible(".added", "2 accounts added")
 	b.inspect("group-conflict")
 	f.expectDefinition("eu-shops", theirs)
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-*"],"except":["shop-eu-2"],"autoRollback":true}`)
 
 	b.open("/console/groups/eu-shops/edit")
 	b.do(chromedp.Click(chromedp.ID("autoRollback")))
-	b.follow("#show-preview")
+	b.clickAndLoad("#show-preview")
 	f.callAdmin("DeleteGroup", map[string]any{"name": "eu-shops"})
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	b.expectVisible("main", "The group was deleted while you were editing it")
 	f.expectDefinition("eu-shops", "")
-	b.follow("#show-preview")
-	b.follow("#save")
+	b.clickAndLoad("#show-preview")
+	b.clickAndLoad("#save")
 	f.expectDefinition("eu-shops", `{"name":"eu-shops","accounts":["shop-*"],"except":["shop-eu-2"]}`)
 
 	b.open("/console/groups/eu-shops/delete")
 	b.inspect("group-delete")
-	b.follow(".answer .danger")
+	b.clickAndLoad(".answer .danger")
 	f.expectDefinition("eu-shops", "")
 }
 
@@ -119,9 +119,9 @@ func editGroupWithEverySetting(f *fixture, b *browser) {
 		}
 	}
 	b.fillIn("maxConcurrent", "4")
-	b.follow("#show-preview")
+	b.clickAndLoad("#show-preview")
 	b.inspect("group-edit")
-	b.follow("#save")
+	b.clickAndLoad("#save")
 	f.expectDefinition("full", strings.Replace(definition, `"maxConcurrent":3`, `"maxConcurrent":4`, 1))
 
 	// A form that lacks inputs, such as one from another bridge version, keeps their settings.
@@ -148,9 +148,9 @@ func rejectInvalidGroups(f *fixture, _ *browser) {
 			`value="shop-eu-*"`, "!value:1:", `!id="save"`)
 	}
 	for _, action := range []string{"edit", "delete"} {
-		operator.expectPage("/console/groups/configured/"+action, http.StatusOK, "is read-only", "accounts.groups",
+		operator.expectGet("/console/groups/configured/"+action, http.StatusOK, "is read-only", "accounts.groups",
 			"Maximum concurrency", "!<form")
-		operator.expectPage("/console/groups/nowhere/"+action, http.StatusNotFound)
+		operator.expectGet("/console/groups/nowhere/"+action, http.StatusNotFound)
 	}
 	operator.expectPost("/console/groups/configured/delete", "", http.StatusBadRequest, "bridge configuration")
 	operator.expectPost("/console/groups/shops/edit", "accounts=*", http.StatusBadRequest, "incomplete")
@@ -158,20 +158,20 @@ func rejectInvalidGroups(f *fixture, _ *browser) {
 
 func checkGroupRoles(f *fixture, _ *browser) {
 	viewer, manager := f.logIn(f.createToken("viewer", "")), f.logIn(f.createToken("account-manager", "shop*"))
-	viewer.expectPage("/console/groups", http.StatusOK, "!set-group")
-	viewer.expectPage("/console/set-group", http.StatusForbidden)
+	viewer.expectGet("/console/groups", http.StatusOK, "!set-group")
+	viewer.expectGet("/console/set-group", http.StatusForbidden)
 	viewer.expectPost("/console/set-group", "name=shop-mine&accounts=shop-eu-*", http.StatusForbidden)
 	manager.expectPost("/console/set-group", "name=shop-mine&accounts=*", http.StatusForbidden, `value="shop-mine"`)
 	manager.previewAndConfirm("/console/set-group", url.Values{"name": {"shop-mine"}, "accounts": {"shop-eu-*"}})
 	f.expectDefinition("shop-mine", `{"name":"shop-mine","accounts":["shop-eu-*"]}`)
-	manager.expectPage("/console/groups/shop-mine/edit", http.StatusOK)
+	manager.expectGet("/console/groups/shop-mine/edit", http.StatusOK)
 
 	// The manager has permission on the name of this group, but not on its member.
 	var shops struct{ Revision string }
 	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("GetGroupDefinition", map[string]any{"name": "shops"})), &shops))
 	for _, user := range []*httpClient{viewer, manager} {
 		for _, action := range []string{"edit", "delete", "drift", "sync"} {
-			user.expectPage("/console/groups/shops/"+action, http.StatusForbidden)
+			user.expectGet("/console/groups/shops/"+action, http.StatusForbidden)
 		}
 		user.expectPost("/console/groups/shops/edit", "base={}&accounts=shop-*&revision="+shops.Revision,
 			http.StatusForbidden)

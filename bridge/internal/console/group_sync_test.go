@@ -74,9 +74,9 @@ func newDeployedGroup(t *testing.T, n int) (*fixture, *fakeConfigMaps) {
 	})
 	f.saveGroup(`{"name":"shops","accounts":["shop-*"]}`)
 	operator := f.logIn(f.adminToken())
-	operator.expectPage("/console/groups/shops/drift", http.StatusBadRequest, "Not checked", "deploy to the group first",
+	operator.expectGet("/console/groups/shops/drift", http.StatusBadRequest, "Not checked", "deploy to the group first",
 		"!No drift", "!data-refresh")
-	operator.expectPage("/console/groups/shops/sync", http.StatusOK, "No deployed resources are stored", "!verdict good")
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "No deployed resources are stored", "!verdict good")
 
 	transport := &http.Transport{DisableKeepAlives: true}
 	client := adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, f.URL)
@@ -134,7 +134,7 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 		"blue", "<b>red</b>", fmt.Sprintf("Changed %d cluster", len(changed)))
 	b.inspect("group-drift")
 
-	b.follow(`.actions a[href$="/sync"]`)
+	b.clickAndLoad(`.actions a[href$="/sync"]`)
 	b.expectVisible(".verdict", fmt.Sprintf("The sync changes %d clusters", len(changed)+1), "leaves out 3 clusters")
 	b.expectVisible("#changes", "Create 1 cluster configmap/shop/settings "+missing, "Update")
 	b.expectVisible("#not-synced", "2 clusters The agent is not connected", "<script>", rejecting)
@@ -142,7 +142,7 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 	if *screenshotDir != "" {
 		b.open("/console/groups/shops/edit")
 		b.fillIn("except", "*7")
-		b.follow("#show-preview")
+		b.clickAndLoad("#show-preview")
 		b.saveScreenshots("group-edit-fleet")
 		b.open("/console/groups/shops/sync")
 	}
@@ -150,7 +150,7 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 	// A cluster that falls behind after the preview is not changed, because nobody has confirmed that.
 	late := clusters.names[n-1]
 	clusters.live.Delete(late)
-	b.follow("#sync")
+	b.clickAndLoad("#sync")
 	f.waitForSyncs("complete")
 	id := f.db.QueryStrings(t, `SELECT id FROM fairlead_group_change WHERE verb = 'sync'`)[0]
 	must.Eventually(t, time.Minute, "the browser shows the rollout", func() bool {
