@@ -9,7 +9,7 @@ func (b *Bridge) newInventoryIndex() *inventory.Index {
 	return inventory.New(inventory.Options{
 		Cache:          b.store,
 		TableNamespace: b.cfg.Cache.TableNamespace,
-		OldestWriteAge: b.cache.OldestWriteAge,
+		Writer:         b.cache,
 		Log:            b.log,
 	})
 }

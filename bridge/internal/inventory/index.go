@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 const (
@@ -45,8 +46,8 @@ type Options struct {
 	Cache Cache
 	// TableNamespace is Clouddriver's sql.table-namespace.
 	TableNamespace string
-	// OldestWriteAge returns the age of the cache writer's oldest unfinished write.
-	OldestWriteAge func() time.Duration
+	// Writer is the cache writer, to which the index yields.
+	Writer Writer
 	// MaxBytes limits the memory of the index. Zero selects the default.
 	MaxBytes int
 	Log      *slog.Logger
@@ -91,7 +92,7 @@ type entry struct {
 func New(opts Options) *Index {
 	opts.MaxBytes = cmp.Or(opts.MaxBytes, defaultMaxBytes)
 	return &Index{opts: opts, wake: make(chan struct{}, 1), changed: make(chan struct{}),
-		pacer: pacer{oldestWriteAge: opts.OldestWriteAge}}
+		pacer: pacer{writer: opts.Writer}}
 }
 
 // Selection selects accounts.
@@ -259,7 +260,7 @@ func (x *Index) rest(ctx context.Context, passStart time.Time, minDelay time.Dur
 	start := time.Now()
 	for ctx.Err() == nil {
 		delay := refreshInterval
-		if !x.lastUse().Before(passStart) {
+		if x.lastUse().After(passStart) {
 			delay = minDelay
 		}
 		if delay -= time.Since(start); delay <= 0 {
@@ -312,6 +313,6 @@ func (x *Index) check(ctx context.Context, err error) bool {
 		x.opts.Log.Warn("failed to refresh the inventory index; retrying", "error", err)
 	}
 	x.update(func() { x.hasFailed = true })
-	_ = sleep(ctx, retryDelay) // The caller checks ctx.
+	_ = backoff.Sleep(ctx, retryDelay) // The caller checks ctx.
 	return false
 }

@@ -3,27 +3,40 @@ package inventory
 import (
 	"context"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 const (
 	// idleShare and busyShare are the shares of the time in which the index may work, including the time that it waits
-	// for the database. busyShare applies while the cache writer has a backlog.
+	// for the database. busyShare applies while the cache writer is busy.
 	idleShare = 1.0 / 2
-	busyShare = 1.0 / 20
+	busyShare = 1.0 / 12
 	// maxCredit is how long the index may work without a pause. A small fleet therefore never waits for the pacer.
 	maxCredit = 750 * time.Millisecond
-	// The writer has a backlog for backlogTTL after one of its writes was older than maxWriteAge.
-	maxWriteAge = 50 * time.Millisecond
-	backlogTTL  = 10 * time.Second
+	// The writer counts as busy for busyTTL after a write was older than maxWriteAge, or after it committed more than
+	// maxRowsPerSecond.
+	maxWriteAge      = 100 * time.Millisecond
+	maxRowsPerSecond = 1000
+	busyTTL          = 5 * time.Second
 )
+
+// Writer reports the load of this bridge's cache writer.
+type Writer interface {
+	OldestWriteAge() time.Duration
+	CommittedTotals() (rows, links uint64)
+}
 
 // pacer limits the share of the time in which the index works. It is a token bucket of work time.
 type pacer struct {
-	oldestWriteAge func() time.Duration
-	credit         time.Duration
+	writer Writer
+	credit time.Duration
 	// updatedAt is when credit was last updated.
-	updatedAt    time.Time
-	backlogUntil time.Time
+	updatedAt time.Time
+	busyUntil time.Time
+	// sampledRows is the number of rows that the writer had committed at sampledAt.
+	sampledRows uint64
+	sampledAt   time.Time
 	// totalWork is the duration of all steps so far.
 	totalWork time.Duration
 }
@@ -31,7 +44,8 @@ type pacer struct {
 // run waits until the index may work, and then calls step with a deadline.
 func (p *pacer) run(ctx context.Context, step func(context.Context) error) error {
 	for share := p.refill(); p.credit < 0; share = p.refill() {
-		if err := sleep(ctx, min(time.Duration(float64(-p.credit)/share)+time.Millisecond, time.Second)); err != nil {
+		delay := min(time.Duration(float64(-p.credit)/share)+time.Millisecond, time.Second)
+		if err := backoff.Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -47,10 +61,7 @@ func (p *pacer) run(ctx context.Context, step func(context.Context) error) error
 // refill adds the credit that has accrued, and returns the current share.
 func (p *pacer) refill() float64 {
 	now, share := time.Now(), idleShare
-	if p.oldestWriteAge() > maxWriteAge {
-		p.backlogUntil = now.Add(backlogTTL)
-	}
-	if now.Before(p.backlogUntil) {
+	if p.isWriterBusy(now) {
 		share = busyShare
 	}
 	p.credit = min(p.credit+time.Duration(float64(min(now.Sub(p.updatedAt), time.Hour))*share), maxCredit)
@@ -58,13 +69,15 @@ func (p *pacer) refill() float64 {
 	return share
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+func (p *pacer) isWriterBusy(now time.Time) bool {
+	isBusy := p.writer.OldestWriteAge() > maxWriteAge
+	if elapsed := now.Sub(p.sampledAt); elapsed >= time.Second {
+		rows, _ := p.writer.CommittedTotals()
+		isBusy = isBusy || float64(rows-p.sampledRows) > maxRowsPerSecond*elapsed.Seconds()
+		p.sampledRows, p.sampledAt = rows, now
 	}
+	if isBusy {
+		p.busyUntil = now.Add(busyTTL)
+	}
+	return now.Before(p.busyUntil)
 }
