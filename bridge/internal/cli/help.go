@@ -57,7 +57,7 @@ func configureHelp(root *cobra.Command) {
 		id, title string
 		commands  []string
 	}{
-		{"clusters", "Cluster Commands:", []string{"account", "agent", "console", "group"}},
+		{"clusters", "Cluster Commands:", []string{"account", "agent", "application", "console", "group", "search"}},
 		{"deploy", "Deployment Commands:", []string{"diff", "freeze", "unfreeze", "kubectl", "operations"}},
 		{"troubleshoot", "Troubleshooting Commands:", []string{"status", "doctor", "log-level", "support-bundle"}},
 		{"security", "Security Commands:",

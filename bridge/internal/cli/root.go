@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/freezecmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/installcmd"
+	"github.com/fairlead/fairlead/bridge/internal/cli/inventorycmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/keycmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/kubectlcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/logincmd"
@@ -77,6 +78,8 @@ and --namespace to select an installation, or "fairlead login URL" for single si
 		accountcmd.NewCommand(o),
 		tokencmd.NewCommand(o),
 		agentcmd.NewCommand(o),
+		inventorycmd.NewApplicationCommand(o),
+		inventorycmd.NewSearchCommand(o),
 		plugincmd.NewCommand(o),
 		keycmd.NewCommand(o),
 		auditcmd.NewCommand(o),

@@ -2,92 +2,198 @@ package console_test
 
 import (
 	"fmt"
+	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/internal/testing/workloads"
+	"github.com/fairlead/fairlead/testenv"
 )
+
+func storefront(version string, pods int) workloads.Deployment {
+	return workloads.Deployment{Name: "storefront", Images: []string{"registry.example.com/shop/storefront:" + version},
+		PreviousImages: []string{"registry.example.com/shop/storefront:1.8.0"}, Pods: pods, Age: 5 * time.Minute}
+}
 
 // storefrontManifests returns a Deployment with its current and previous ReplicaSets, its pods and a Service.
 func storefrontManifests(pods, ready int) []string {
-	metadata := `"creationTimestamp":"2026-12-20T08:00:00Z","namespace":"shop"`
-	owner := func(kind, name string) string {
-		return fmt.Sprintf(`"ownerReferences":[{"apiVersion":"apps/v1","kind":%q,"name":%q,"controller":true,"uid":"1"}]`, kind, name)
-	}
-	list := []string{
-		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"storefront",%s},"spec":{"replicas":%d},"status":{"readyReplicas":%d}}`, metadata, pods, ready),
-		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"storefront-7d4f9c",%s,%s},"spec":{"replicas":%d},"status":{"readyReplicas":%d}}`, metadata, owner("Deployment", "storefront"), pods, ready),
-		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"storefront-58b6aa",%s,%s},"spec":{"replicas":0}}`, metadata, owner("Deployment", "storefront")),
-		fmt.Sprintf(`{"apiVersion":"v1","kind":"Service","metadata":{"name":"storefront",%s},"spec":{"type":"LoadBalancer"}}`, metadata),
-	}
-	for n := range pods {
-		status := `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`
-		if n >= ready {
-			status = `{"phase":"Pending"}`
-		}
-		list = append(list, fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"storefront-7d4f9c-%02d",%s,%s},"status":%s}`, n, metadata, owner("ReplicaSet", "storefront-7d4f9c"), status))
-	}
-	return list
+	d := storefront("2.4.1", pods)
+	d.Pending = pods - ready
+	return d.Manifests()
 }
 
-func TestApplicationPage_ShowsLastUpdateIfDisconnected(t *testing.T) {
-	f := newFixture(t)
-	f.connectAgent("agent", "v0.1.0", nil, "prod-eu")
-	f.addDisconnectedAccount("edge-harbour", time.Hour)
-	f.db.SeedCache(t, "prod-eu", storefrontManifests(12, 12)...)
-	f.db.SeedCache(t, "edge-harbour", storefrontManifests(5, 3)...)
-	f.db.SeedCache(t, "polled", storefrontManifests(2, 2)...)
-	b := f.startBrowser(f.createToken("viewer", ""))
-	b.open("/console/applications?q=STORE")
-	if text := evaluate[string](b, `document.querySelector("tbody").innerText`); !strings.Contains(text, "storefront\t3") {
-		t.Errorf("%q", text)
+// awaitText waits until the text of an element contains all parts. The page may first show partial results.
+func (b *browser) awaitText(selector string, parts ...string) {
+	b.t.Helper()
+	for _, part := range parts {
+		b.waitFor(fmt.Sprintf(`document.querySelector(%q)?.innerText.replace(/\s+/g, " ").includes(%q) === true`,
+			selector, part))
 	}
-	b.saveScreenshots("applications")
-	b.open("/console/applications/storefront")
-	for account, want := range map[string][]string{
-		"edge-harbour": {"Last updated ", "3 of 5 ready", "storefront-7d4f9c", "1 previous server group", "service storefront in shop, LoadBalancer"},
-		"prod-eu":      {"Healthy", "12 of 12 ready"},
-		"polled":       {"polled by Clouddriver", "2 of 2 ready"},
-	} {
-		text := evaluate[string](b, fmt.Sprintf(`document.querySelector("[data-key='%s']").innerText`, account))
-		for _, part := range want {
-			if !strings.Contains(text, part) {
-				t.Errorf("%s lacks %q: %s", account, part, text)
+}
+
+// awaitIndex waits until the bridge has indexed n accounts.
+func (f *fixture) awaitIndex(n int) {
+	f.t.Helper()
+	f.WaitFor("the index is loaded", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListApplicationHealth", "{}")
+		return strings.Contains(strings.ReplaceAll(body, " ", ""), fmt.Sprintf(`"indexedAccounts":%d,`, n))
+	})
+}
+
+func TestInventoryPages(t *testing.T) {
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", nil, "prod-eu", "prod-us", "canary")
+	f.addDisconnectedAccount("edge-harbour", time.Hour)
+	canary := storefront("2.5.0", 4)
+	canary.Crashing, canary.Pending = 1, 1
+	canary.PreviousImages, canary.PreviousPods = storefront("2.4.1", 0).Images, 3
+	f.db.SeedCache(t, "canary", canary.Manifests()...)
+	f.db.SeedCache(t, "prod-eu", storefront("2.4.1", 12).Manifests()...)
+	f.db.SeedCache(t, "prod-us", storefront("2.4.1", 3).Manifests()...)
+	f.db.SeedCache(t, "edge-harbour", storefront("2.4.1", 2).Manifests()...)
+	f.db.SeedCache(t, "polled", storefront("1.9.0", 2).Manifests()...)
+	f.db.SeedCache(t, "polled", workloads.Deployment{Name: "billing", Namespace: "finance", Pods: 1,
+		Images: []string{"billing:" + maliciousHTML}}.Manifests()...)
+	f.awaitIndex(5)
+	podPath := "/console/resources/canary/shop/pod/" + canary.PodName(2)
+	b := f.startBrowser(f.createToken("viewer", ""))
+	step := func(name string, run func(t *testing.T)) {
+		t.Run(name, func(t *testing.T) {
+			b.t = t
+			run(t)
+		})
+	}
+
+	step("the list shows health", func(*testing.T) {
+		b.open("/console/applications")
+		b.awaitText("main", "2 applications, 1 unhealthy", "1 degraded, 1 stale, 3 healthy", "billing Healthy")
+		b.awaitText("tbody tr", "storefront Degraded canary:", "CrashLoopBackOff")
+		b.saveScreenshots("applications")
+		b.open("/console/applications?account=prod-eu")
+		b.awaitText("main", "1 application in prod-eu", "storefront Healthy")
+		b.open("/console/applications?health=unhealthy")
+		b.awaitText("main", "1 application, 1 unhealthy")
+	})
+	step("an application shows outliers first", func(t *testing.T) {
+		b.open("/console/applications/storefront")
+		b.awaitText("#summary", "2.4.1 in 3 clusters, 2.4.1 → 2.5.0 in 1, 1.9.0 in 1")
+		const want = "degraded 2.4.1 → 2.5.0,stale 2.4.1,healthy 1.9.0,healthy 2.4.1"
+		if got := evaluate[string](b, `[...document.querySelectorAll(".version")].map((v) => v.dataset.key).join()`); got != want {
+			t.Errorf("got the groups %q, want %q", got, want)
+		}
+		b.awaitText("[data-key=edge-harbour]", "Last updated ", "Stale", "account is disconnected; last known state: healthy",
+			"1 previous server group", "Service storefront in shop, LoadBalancer")
+		b.awaitText("[data-key=polled]", "polled by Clouddriver", "Healthy 2 of 2 ready")
+		for account, want := range map[string]string{"canary": "bad,fair,good,good,good,good,good",
+			"edge-harbour": "none,none"} {
+			if got := evaluate[string](b, fmt.Sprintf(
+				`[...document.querySelectorAll("[data-key=%s] .pod-cells a")].map((a) => a.className).sort().join()`,
+				account)); got != want {
+				t.Errorf("the pods in %s are %s, want %s", account, got, want)
 			}
 		}
-		if strings.Contains(text, "Last updated") != (account == "edge-harbour") {
-			t.Errorf("%s: %s", account, text)
+		b.saveScreenshots("application")
+	})
+	step("a pod and its owners can be opened", func(*testing.T) {
+		b.open("/console/applications/storefront?account=canary")
+		clickLive(b, chromedp.CSS(".pod-cells .bad"))
+		b.do(chromedp.WaitVisible(chromedp.ID("containers")))
+		b.awaitText("main", canary.PodName(2), "Degraded Pod in canary", "Waiting (CrashLoopBackOff)",
+			"Previous run: Exited with code 137 (OOMKilled) 7", "node-7")
+		b.saveScreenshots("pod")
+		clickLive(b, chromedp.CSS(`.facts a[href*="/replicaSet/"]`))
+		b.do(chromedp.WaitVisible(chromedp.ID("dependents")))
+		b.awaitText("#dependents", "Managed resources 4")
+		b.open("/console/resources/canary/shop/deployment/storefront")
+		b.awaitText("#dependents", "Managed resources 9")
+		b.saveScreenshots("workload")
+	})
+	step("search finds each type", func(t *testing.T) {
+		b.do(chromedp.EmulateViewport(1360, 900)) // Narrow screens hide some columns.
+		b.open("/console/search")
+		b.do(chromedp.SendKeys(chromedp.ID("q"), "front:1.9"))
+		b.awaitText("#image-results", "storefront:1.9.0 1 1 2")
+		b.open("/console/search?q=shop")
+		b.awaitText("#namespace-results", "shop 5 5 26")
+		b.awaitText("#pod-results", "Pods 10 of 26", "Show more pods")
+		b.saveScreenshots("search")
+		b.open("/console/search?q=nothing")
+		b.awaitText("main", "Nothing matches “nothing” in 5 accounts.")
+		b.open("/console/search?q=billing")
+		if !evaluate[bool](b, `document.body.innerText.includes("billing:<img") && !document.querySelector("img")`) {
+			t.Error("an image name is not shown as text")
 		}
-	}
-	if n := evaluate[int](b, `document.querySelectorAll("[data-key=edge-harbour] .pods li.fair").length`); n != 2 {
-		t.Errorf("%d pods are pending", n)
-	}
-	b.saveScreenshots("application")
+	})
+	step("the pages are accessible", func(t *testing.T) {
+		rules, err := os.ReadFile(testenv.Axe(t))
+		must.NoError(t, err)
+		for _, path := range []string{"/console/applications/storefront", "/console/search?q=shop", podPath} {
+			b.open(path)
+			b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
+			violations, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(
+				(v) => v.nodes.map((n) => v.id + ": " + n.html.slice(0, 200))))`, chromedp.EvalAwaitPromise))
+			if err != nil || len(violations) > 0 {
+				t.Errorf("%s: %v %q", path, err, violations)
+			}
+		}
+	})
+	step("each role sees its accounts", func(t *testing.T) {
+		operator, manager := f.logIn(f.adminToken()), f.logIn(f.createToken("account-manager", "prod-*"))
+		for _, c := range []struct {
+			client       *httpClient
+			path         string
+			code         int
+			want, hidden string
+		}{
+			{operator, "/console/applications", http.StatusOK, "billing", "Limited to"},
+			{operator, "/console/applications/storefront", http.StatusOK, "2.4.1 in 3 clusters", "Limited to"},
+			{operator, "/console/search?q=2.5.0", http.StatusOK, "canary", "Limited to"},
+			{operator, podPath, http.StatusOK, "OOMKilled", "Limited to"},
+			{operator, podPath + "x", http.StatusNotFound, "it may have been deleted", "OOMKilled"},
+			{operator, "/console/resources/canary/shop/secret/x", http.StatusBadRequest, "use pod, deployment", "Details"},
+			{operator, "/console/search?q=kept&type=node", http.StatusBadRequest, `value="kept"`, "Nothing matches"},
+			{manager, "/console/applications", http.StatusOK, "Limited to your accounts: prod-*", "billing"},
+			{manager, "/console/applications/storefront", http.StatusOK, "2.4.1 in 2 clusters", "canary"},
+			{manager, "/console/applications/storefront?account=canary", http.StatusForbidden, "viewer", "2.5.0"},
+			{manager, "/console/search?q=2.5.0", http.StatusOK, "in 2 accounts", "canary"},
+			{manager, podPath, http.StatusForbidden, "viewer", "OOMKilled"},
+			{manager, "/console/resources/prod-us/shop/deployment/storefront", http.StatusOK, "3 of 3", "canary"},
+		} {
+			if code, page := c.client.get(c.path); code != c.code || !strings.Contains(page, c.want) ||
+				strings.Contains(page, c.hidden) {
+				t.Errorf("%s: got %d, want %d with %q and without %q:\n%s", c.path, code, c.code, c.want, c.hidden, page)
+			}
+		}
+	})
+	step("1,000 clusters are grouped", func(t *testing.T) {
+		f.copyCachedAccount("prod-us", "store", 993)
+		f.copyCachedAccount("polled", "legacy", 2)
+		f.awaitIndex(1000)
+		b.open("/console/applications/storefront")
+		b.awaitText("#summary", "2.4.1 in 996 clusters, 1.9.0 in 3, 2.4.1 → 2.5.0 in 1")
+		b.awaitText("#versions", "983 more clusters")
+		if !evaluate[bool](b, `document.querySelector("#versions").textContent.includes("This list omits 895 clusters")`) {
+			t.Error("the page does not say that a list is truncated")
+		}
+		b.saveScreenshots("application-1000")
+	})
 }
 
-func TestApplicationPage_ColorsPodsByReadiness(t *testing.T) {
-	f := newFixture(t)
-	pods := []struct{ name, status, want string }{
-		{"shop-a", `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`,
-			`class="good" title="shop-a: Running"`},
-		{"shop-b", `{"phase":"Running","conditions":[{"type":"PodScheduled","status":"True"},{"type":"Ready","status":"False"}]}`,
-			`class="bad" title="shop-b: Running, not ready"`},
-		{"shop-c", `{"phase":"Running"}`, `class="bad" title="shop-c: Running, not ready"`},
-		{"shop-d", `{"phase":"Pending"}`, `class="fair" title="shop-d: Pending"`},
-		{"shop-e", `{"phase":"Succeeded"}`, `class="good" title="shop-e: Succeeded"`},
+// copyCachedAccount copies the rows of an account's applications, workloads and pods to n new accounts.
+func (f *fixture) copyCachedAccount(account, prefix string, n int) {
+	f.t.Helper()
+	names := make([]string, n)
+	for i := range names {
+		names[i] = fmt.Sprintf("SELECT '%s-%04d' AS name", prefix, i)
 	}
-	const owner = `{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"shop","controller":true,"uid":"1"}`
-	manifests := append(make([]string, 0, 1+len(pods)),
-		`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"shop","namespace":"shop"}}`)
-	for _, pod := range pods {
-		manifests = append(manifests, fmt.Sprintf(
-			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"namespace":"shop","ownerReferences":[%s]},"status":%s}`,
-			pod.name, owner, pod.status))
-	}
-	f.db.SeedCache(t, "prod", manifests...)
-	_, page := f.logIn(f.adminToken()).get("/console/applications/shop")
-	for _, pod := range pods {
-		if !strings.Contains(page, pod.want) {
-			t.Errorf("want %s in\n%s", pod.want, page)
-		}
+	for _, kind := range []string{"deployment", "replicaSet", "pod", "applications"} {
+		f.db.Exec(f.t, fmt.Sprintf(`INSERT INTO cats_v1_%s (id, agent, body_hash, body, last_updated)
+ SELECT REPLACE(id, '%s', name), REPLACE(agent, '%[2]s', name), body_hash, body, last_updated
+ FROM cats_v1_%[1]s, (%[3]s) AS names WHERE agent LIKE '%[2]s/%%'`, kind, account, strings.Join(names, " UNION ALL ")))
 	}
 }

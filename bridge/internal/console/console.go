@@ -82,8 +82,8 @@ func New(opts Options, backend admin.ConsoleBackend) *Console {
 		name = strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
 		if name != "layout" && name != "partials" {
 			c.pageTemplates[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).
-				ParseFS(embeddedFiles, "templates/shared/*.html",
-					"templates/layout.html", "templates/partials.html", "templates/"+name+".html"))
+				Funcs(inventoryFuncs).ParseFS(embeddedFiles, "templates/shared/*.html",
+				"templates/layout.html", "templates/partials.html", "templates/"+name+".html"))
 		}
 	}
 	return c
@@ -126,6 +126,8 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"GET operations/{id}":           c.handleOperation,
 		"GET applications":              c.handleApplications,
 		"GET applications/{name}":       c.handleApplication,
+		"GET search":                    c.handleSearch,
+		"GET resources/{path...}":       c.handleResource,
 		"GET groups":                    c.handleGroups,
 		"GET groups/{name}":             c.handleGroup,
 		"GET rollouts":                  c.handleRollouts,

@@ -192,24 +192,3 @@ func labelPairs(labels map[string]string) []string {
 	}
 	return pairs
 }
-
-// podStatus returns the display text for a pod's phase. For a running pod that is not ready, it returns "Running, not
-// ready".
-func podStatus(pod *adminv1.CachedObject) string {
-	if pod.GetPhase() == "Running" && pod.GetReady() == 0 {
-		return "Running, not ready"
-	}
-	return cmp.Or(pod.GetPhase(), "Unknown")
-}
-
-// podColor returns the CSS class that colors a pod. It checks readiness first, because a crash-looping pod is also in
-// the Running phase.
-func podColor(pod *adminv1.CachedObject) string {
-	switch {
-	case pod.GetReady() > 0:
-		return "good"
-	case pod.GetPhase() == "Pending":
-		return "fair"
-	}
-	return "bad"
-}

@@ -45,8 +45,6 @@ var templateFuncs = template.FuncMap{
 	"labels":      labelPairs,
 	"namespaces":  accounthealth.FormatNamespaceCount,
 	"plainError":  stripStatusCode,
-	"podStatus":   podStatus,
-	"podTone":     podColor,
 	"problem":     problemSummary,
 	"shortName":   shortUserName,
 	"source":      sourceLabel,

@@ -66,6 +66,7 @@ var cellColors = map[string]string{
 	"Disconnected": red, "Rejected": red, "rejected": red, "error": red,
 
 	"healthy": green, "complete": green, "stopped": red, "interrupted": red, "partial": yellow, "progressing": yellow,
+	"degraded": red, "stale": yellow,
 }
 
 // Colorize colors the cells of a formatted table. It returns the table unchanged if out is not a terminal or if
