@@ -158,6 +158,10 @@ bench-fleet: bin/bench bin/agent-fleet ## Benchmark 2,000 agents with 5,000 acco
 bench-rollouts: bin/bench bin/agent-fleet ## Benchmark 100 concurrent rollouts to 1,000 simulated clusters (ARGS=-tenth)
 	@bin/bench rollouts $(ARGS)
 
+.PHONY: bench-search
+bench-search: bin/bench ## Benchmark the console's search with 5,000 accounts and 500,000 resources (ARGS="-accounts 100")
+	@bin/bench search $(ARGS)
+
 .PHONY: bench-failover
 bench-failover: bin/bench bin/agent-fleet ## Benchmark failover of three bridges and 500 agents; takes an hour (ARGS="-run kill -agents 100")
 	@bin/bench failover $(ARGS)

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/integration/cmd/bench/operations"
 	"github.com/fairlead/fairlead/integration/cmd/bench/pipelines"
 	"github.com/fairlead/fairlead/integration/cmd/bench/rollouts"
+	"github.com/fairlead/fairlead/integration/cmd/bench/search"
 	"github.com/fairlead/fairlead/integration/cmd/bench/watchcheck"
 )
 
@@ -33,6 +34,7 @@ var benchmarks = []struct {
 	{"accounts", "two thousand accounts: Clouddriver's start, one more, memory", accounts.Run},
 	{"groups", "one stage for two hundred clusters, beside a stage for each", groups.Run},
 	{"rollouts", "100 concurrent rollouts, each to 100 of 1,000 simulated clusters", rollouts.Run},
+	{"search", "the console's search and application pages with 500,000 cached resources", search.Run},
 	{"fleet", "two thousand agents with five thousand accounts at three bridges", fleet.Run},
 	{"failover", "three bridges and hundreds of agents when parts of them go away", failover.Run},
 }
