@@ -21,7 +21,7 @@ func TestInventoryCommands_ShowWhatRunsWhere(t *testing.T) {
 	b, d := useBridge(t, "test")
 	// The agent's session is on another bridge.
 	other := bridgetest.NewConfig(t, d.DSN)
-	other.Name = "other"
+	other.Name, other.KeyFile = "other", b.Config.KeyFile
 	otherBridge := bridgetest.Run(t, other)
 	otherBridge.WaitForReady()
 	otherBridge.ConnectAgent(bridgetest.NewHello("agent", "team-a"))
