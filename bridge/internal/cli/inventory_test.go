@@ -36,7 +36,7 @@ func TestInventoryCommands_ShowWhatRunsWhere(t *testing.T) {
 	d.SeedCache(t, "team-a", web("2.4.1", 0)...)
 	d.SeedCache(t, "team-b", web("2.4.1", 1)...)
 	d.SeedCache(t, "team-c", web("1.9.0", 0)...)
-	d.SeedCache(t, "team-c", workloads.Deployment{Name: "billing", Images: []string{"billing:1\x1b[2J"}}.Manifests()...)
+	d.SeedCache(t, "team-c", workloads.Deployment{Name: "billing", Images: []string{"billing:1\b"}}.Manifests()...)
 
 	expectOutput(t, "application show web", 0, "2.4.1 in 2 clusters, 1.9.0 in 1",
 		"2.4.1 degraded 1 team-b 1 of 2 pods are ready;", "(CrashLoopBackOff) 1.9.0 healthy 1 team-c")

@@ -27,15 +27,6 @@ func storefrontManifests(pods, ready int) []string {
 	return d.Manifests()
 }
 
-// awaitText waits until the text of an element contains all parts. The page may first show partial results.
-func (b *browser) awaitText(selector string, parts ...string) {
-	b.t.Helper()
-	for _, part := range parts {
-		b.waitFor(fmt.Sprintf(`document.querySelector(%q)?.innerText.replace(/\s+/g, " ").includes(%q) === true`,
-			selector, part))
-	}
-}
-
 // awaitIndex waits until the bridge has indexed n accounts.
 func (f *fixture) awaitIndex(n int) {
 	f.t.Helper()
