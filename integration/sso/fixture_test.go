@@ -167,7 +167,8 @@ func (b browser) text() string {
 func (b browser) waitForText(wants ...string) {
 	b.t.Helper()
 	for _, want := range wants {
-		for deadline := time.Now().Add(waitTimeout); !strings.Contains(b.text(), want); time.Sleep(50 * time.Millisecond) {
+		deadline := time.Now().Add(waitTimeout)
+		for ; !strings.Contains(b.text(), want); time.Sleep(50 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				b.t.Fatalf("no %q in %s", want, b.text())
 			}

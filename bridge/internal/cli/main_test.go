@@ -25,7 +25,8 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	for name, value := range map[string]string{
-		"FAIRLEAD_CONFIG_DIR": configDir, "KUBECONFIG": os.DevNull, "KUBERNETES_SERVICE_HOST": "", "KUBERNETES_MASTER": "",
+		"FAIRLEAD_CONFIG_DIR": configDir,
+		"KUBECONFIG":          os.DevNull, "KUBERNETES_SERVICE_HOST": "", "KUBERNETES_MASTER": "",
 		"FAIRLEAD_BRIDGE_KUBECONFIG": "", "FAIRLEAD_BRIDGE_CONTEXT": "", "FAIRLEAD_BRIDGE_NAMESPACE": "",
 	} {
 		if err := os.Setenv(name, value); err != nil {

@@ -163,7 +163,8 @@ func (f ssoFixture) testBrowser(t *testing.T) {
 	b.saveScreenshots("login-sso")
 	b.open("/console/accounts?q=prod")
 	f.provider.Set(behavior{AsksConsent: true, AuthorizationError: "access_denied"})
-	logIn := []chromedp.Action[chromedp.Void]{chromedp.Click(chromedp.ID("sso")), chromedp.Click(chromedp.ID("approve"))}
+	logIn := []chromedp.Action[chromedp.Void]{chromedp.Click(chromedp.ID("sso")),
+		chromedp.Click(chromedp.ID("approve"))}
 	b.do(append(logIn, chromedp.WaitVisible(chromedp.ID("sso-problem")), chromedp.Click(chromedp.CSS("summary")))...)
 	expectText(t, evaluate[string](b, "document.body.innerText"), "<b>the provider's reason</b>",
 		f.URL+"/console/login/callback")

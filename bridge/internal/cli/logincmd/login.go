@@ -193,7 +193,8 @@ func logInWithDevice(c *cobra.Command, client *sso.Client, complete func(sso.Tok
 func explainRejection(o *cmdutil.Options, err error) error {
 	switch connect.CodeOf(err) {
 	case connect.CodePermissionDenied:
-		return cmdutil.NewError(cmdutil.ExitDenied, "cannot log in: your user has no role: "+o.ExplainError(err).Error())
+		return cmdutil.NewError(cmdutil.ExitDenied,
+			"cannot log in: your user has no role: "+o.ExplainError(err).Error())
 	case connect.CodeUnauthenticated:
 		return cmdutil.NewError(cmdutil.ExitDenied, "cannot log in: the bridge rejected the identity provider's token; "+
 			"an operator can find the reason in the bridge log, such as a wrong clock or wrong keys in admin.oidc")

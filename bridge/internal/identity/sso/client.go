@@ -154,7 +154,8 @@ func (c *Client) discover(ctx context.Context) (*provider, error) {
 	}
 	p := &provider{revocationURL: metadata.RevocationURL, Config: oauth2.Config{ClientID: c.opts.ClientID,
 		ClientSecret: secret, Endpoint: discovered.Endpoint(), Scopes: selectScopes(c.opts.Scopes, metadata.Scopes)}}
-	for i, endpoint := range []string{p.Endpoint.AuthURL, p.Endpoint.TokenURL, p.Endpoint.DeviceAuthURL, p.revocationURL} {
+	endpoints := []string{p.Endpoint.AuthURL, p.Endpoint.TokenURL, p.Endpoint.DeviceAuthURL, p.revocationURL}
+	for i, endpoint := range endpoints {
 		if isOptional := i >= 2; !IsSecureURL(endpoint) && (endpoint != "" || !isOptional) {
 			return nil, fmt.Errorf("the identity provider at %s has the invalid endpoint %q; "+
 				"configure it to publish https:// URLs", c.opts.Issuer, cleanText(endpoint))

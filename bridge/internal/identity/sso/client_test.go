@@ -18,7 +18,8 @@ func begin(t *testing.T, metadata map[string]any, scopes ...string) (string, err
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		issuer := "http://" + r.Host
-		all := map[string]any{"issuer": issuer, "authorization_endpoint": issuer + "/a", "token_endpoint": issuer + "/t"}
+		all := map[string]any{"issuer": issuer, "authorization_endpoint": issuer + "/a",
+			"token_endpoint": issuer + "/t"}
 		maps.Copy(all, metadata)
 		_ = json.NewEncoder(w).Encode(all) // The client stops reading an oversized response.
 	}))

@@ -36,7 +36,8 @@ func (c *Client) explainError(ctx context.Context, err error, secrets ...string)
 		rejected.ErrorCode == "":
 		return c.unavailableError("status " + cleanText(rejected.Response.Status, secrets...))
 	}
-	return c.explainErrorCode(cleanText(rejected.ErrorCode, secrets...), cleanText(rejected.ErrorDescription, secrets...))
+	return c.explainErrorCode(cleanText(rejected.ErrorCode, secrets...),
+		cleanText(rejected.ErrorDescription, secrets...))
 }
 
 func (c *Client) unavailableError(cause string) error {
