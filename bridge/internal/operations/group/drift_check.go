@@ -88,7 +88,8 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		return nil, err
 	}
 	var objects []deployedObject
-	seenVersions, outdated := map[string]bool{}, map[string]string{}
+	var outdatedKeys []string
+	seenVersions := map[string]bool{}
 	for _, row := range slices.Backward(rows) {
 		desired, err := (&syncPlanner{groups: g, spec: spec}).decodeObject(ctx, row)
 		if desired == nil {
@@ -107,16 +108,14 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		case err != nil:
 			o.problem = err.Error()
 		case row.UntrackedChangeCount > 0:
-			outdated[row.Object] = ""
+			outdatedKeys = append(outdatedKeys, row.Object)
 		}
 		objects = append(objects, o)
 	}
-	if err := g.explainOutdated(ctx, spec.Name, outdated); err != nil { // The other objects can still be checked.
-		g.Log.Warn("cannot find out why resources are outdated", "group", spec.Name, "error", err)
-	}
+	causes := g.explainOutdated(ctx, spec.Name, outdatedKeys)
 	for i, o := range objects {
-		if cause, isOutdated := outdated[o.key]; isOutdated {
-			objects[i].problem = cmp.Or(cause, unknownOutdatedCause)
+		if slices.Contains(outdatedKeys, o.key) {
+			objects[i].problem = cmp.Or(causes[o.key], unknownOutdatedCause)
 		}
 	}
 	if len(rows) >= store.MaxGroupObjects {

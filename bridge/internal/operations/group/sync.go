@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -88,12 +87,8 @@ func (g *Groups) sync(ctx context.Context, name string, accounts []string, dryRu
 	if err != nil {
 		return SyncResult{}, err
 	}
-	if err := g.explainOutdated(ctx, name, s.outdatedCauses); err != nil { // The other objects can still be synced.
-		g.Log.Warn("cannot find out why resources are outdated", "group", name, "error", err)
-	}
-	maps.DeleteFunc(s.outdatedCauses, func(_, cause string) bool { return cause == "" })
 	res := SyncResult{ObjectCount: len(s.objects) + len(s.outdatedKeys), OutdatedKeys: s.outdatedKeys,
-		OutdatedCauses: s.outdatedCauses}
+		OutdatedCauses: g.explainOutdated(ctx, name, s.markedKeys)}
 	for _, member := range req.members {
 		synced, p, err := s.planMember(ctx, member, req.id)
 		if err != nil {

@@ -28,8 +28,8 @@ type syncPlanner struct {
 	// objects lists the desired objects in the order in which they can be applied.
 	objects      []*desiredObject
 	outdatedKeys []string
-	// outdatedCauses has an entry for each object that a rollout of the group has marked as outdated.
-	outdatedCauses map[string]string
+	// markedKeys has the outdated objects that a rollout of the group has marked as such.
+	markedKeys []string
 
 	mu sync.Mutex // guards busyErr and desiredObject.stateByMember
 	// busyErr is set if an operation got no capacity. The members that were read then do not represent the group.
@@ -111,7 +111,6 @@ func (s *syncPlanner) loadDesiredState(ctx context.Context, group string) error 
 	if err != nil {
 		return err
 	}
-	s.outdatedCauses = map[string]string{}
 	for _, row := range rows {
 		o, err := s.decodeObject(ctx, row)
 		switch {
@@ -119,8 +118,7 @@ func (s *syncPlanner) loadDesiredState(ctx context.Context, group string) error 
 			return fmt.Errorf("resource %s: %w", row.Object, err)
 		case o.step.Ref.IsJobOrPod(): // Ignore Jobs and Pods. Only release 0.2.0 stored them in the desired state.
 		case row.UntrackedChangeCount > 0:
-			s.outdatedKeys = append(s.outdatedKeys, row.Object)
-			s.outdatedCauses[row.Object] = ""
+			s.outdatedKeys, s.markedKeys = append(s.outdatedKeys, row.Object), append(s.markedKeys, row.Object)
 		default:
 			s.objects = append(s.objects, o)
 		}

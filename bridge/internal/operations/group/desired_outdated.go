@@ -9,46 +9,54 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
-// This file finds out why the desired state of an object is outdated, so that a drift check can name the next step. The
-// step is never to repeat the last deploy, which may be the release that a user is rolling back.
+// This file finds out why the desired state of an object is outdated, so that a drift check or a sync can name the next
+// step. The step is never to repeat the last deploy, which may be the release that a user is rolling back.
 
 // unknownOutdatedCause is the cause if the rollout that made an object outdated is not among the recent rollouts.
 const unknownOutdatedCause = "the stored state is outdated because of a patch, an undo, an incomplete rollout or " +
 	"rollback, or a deploy without a common manifest; deploy the version that you want"
 
-// explainOutdated sets the cause for each key of causes that a recent rollout of the group explains.
-func (g *Groups) explainOutdated(ctx context.Context, group string, causes map[string]string) error {
-	remaining := len(causes)
-	if remaining == 0 {
-		return nil
+// explainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
+// read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
+func (g *Groups) explainOutdated(ctx context.Context, group string, keys []string) map[string]string {
+	causes, err := g.findOutdatedCauses(ctx, group, keys)
+	if err != nil {
+		g.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
+	}
+	return causes
+}
+
+func (g *Groups) findOutdatedCauses(ctx context.Context, group string, keys []string) (map[string]string, error) {
+	causes := map[string]string{}
+	if len(keys) == 0 {
+		return causes, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	rows, err := g.Journal.RecentRollouts(ctx, group, maxRollbackCandidates)
 	if err != nil {
-		return err
+		return causes, err
 	}
 	rollbacks, err := g.findRollbacks(ctx, rows)
 	if err != nil {
-		return err
+		return causes, err
 	}
-	for i := 0; i < len(rows) && remaining > 0; i++ {
+	for i := 0; i < len(rows) && len(causes) < len(keys); i++ {
 		r, err := g.findRecord(ctx, rows[i].ID)
 		if err != nil {
-			return err
+			return causes, err
 		}
 		if r == nil || !r.detail.ObjectsMarkedOutdated {
 			continue
 		}
 		cause := r.outdatedCause(rollbacks[r.row.ID])
 		for key := range desiredStateKeys(r.detail.ClaimedObjects) {
-			if known, isOutdated := causes[key]; isOutdated && known == "" && cause != "" {
+			if cause != "" && causes[key] == "" && slices.Contains(keys, key) {
 				causes[key] = cause
-				remaining--
 			}
 		}
 	}
-	return nil
+	return causes, nil
 }
 
 // outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
