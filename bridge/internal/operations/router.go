@@ -41,6 +41,9 @@ const (
 	peerLookupInterval = 5 * time.Second
 	// tickInterval is how often the deadlines of operations are checked.
 	tickInterval = 250 * time.Millisecond
+	// minBusyCalls is the number of open operations from which acknowledgments of results wait for the next frame or
+	// tick. That saves one network write for most operations.
+	minBusyCalls = 16
 	// relayPruneInterval is how often expired relayed operations are deleted.
 	relayPruneInterval = 10 * time.Second
 )
@@ -91,6 +94,8 @@ type Router struct {
 	operationTracker *link.Operations
 	pendingCalls     map[string]*pendingCall
 	streams          map[string]*Stream
+	// delayedStreams holds the streams that have an acknowledgment to send by the next tick.
+	delayedStreams map[*Stream]bool
 	// lastPeerLookup records when each account's sessions on other bridges were last looked up. pendingPeerLookups
 	// holds the accounts that are due for a lookup.
 	lastPeerLookup     map[string]time.Time
@@ -104,7 +109,7 @@ func New(cfg Config) (*Router, error) {
 		return nil, err
 	}
 	r := &Router{cfg: cfg, operationTracker: tracker, pendingCalls: map[string]*pendingCall{},
-		streams:          map[string]*Stream{},
+		streams: map[string]*Stream{}, delayedStreams: map[*Stream]bool{},
 		peerLookupNeeded: wake.New(), lastPeerLookup: map[string]time.Time{}, pendingPeerLookups: map[string]bool{}}
 	r.metrics = newMetrics(cfg.Metrics, r)
 	return r, nil
@@ -120,7 +125,13 @@ func (r *Router) RunTimers(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
-			r.updateTracker(func(now time.Time) { r.operationTracker.Tick(now) })
+			r.updateTracker(func(now time.Time) {
+				r.operationTracker.Tick(now)
+				for s := range r.delayedStreams {
+					wake.Notify(s.FrameReady)
+				}
+				clear(r.delayedStreams)
+			})
 		case <-pruneTicker.C:
 			r.updateTracker(func(now time.Time) {
 				for _, s := range r.streams {
@@ -166,7 +177,11 @@ func (r *Router) requestPeerLookup(account string, now time.Time) {
 func (r *Router) PeerLookupNeeded() <-chan struct{} { return r.peerLookupNeeded }
 
 // updateTracker calls update with the lock held, and then dispatches the tracker's resulting events.
-func (r *Router) updateTracker(update func(now time.Time)) {
+func (r *Router) updateTracker(update func(now time.Time)) { r.updateTrackerWithAck(nil, update) }
+
+// updateTrackerWithAck is like updateTracker for an update that queues only an acknowledgment on a stream. While the
+// router is busy, it does not wake that stream.
+func (r *Router) updateTrackerWithAck(acknowledging *Stream, update func(now time.Time)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	update(time.Now())
@@ -186,7 +201,12 @@ func (r *Router) updateTracker(update func(now time.Time)) {
 		}
 	}
 	for id, ok := r.operationTracker.NextReady(); ok; id, ok = r.operationTracker.NextReady() {
-		if s := r.streams[id]; s != nil {
+		switch s := r.streams[id]; {
+		case s == nil:
+		case s == acknowledging && len(r.pendingCalls) >= minBusyCalls:
+			r.delayedStreams[s] = true
+		default:
+			delete(r.delayedStreams, s)
 			wake.Notify(s.FrameReady)
 		}
 	}

@@ -31,6 +31,7 @@ func TestRouter_WithDatabase(t *testing.T) {
 		{"returns the agent's result at the deadline", testDeadline},
 		{"operation resumes when the same agent process reconnects", testAgentReconnects},
 		{"only the session with a pending frame is notified", testOnlyTargetSessionIsNotified},
+		{"busy router acknowledges every result", testBusyRouterAcknowledgesResults},
 		{"history records user, target and outcome but no manifest content", testHistoryRows},
 		{"history omits repeated reads", testRepeatedReadIsNotRecorded},
 		{"frozen account rejects and records mutations but serves reads", testFrozenAccount},
@@ -278,6 +279,28 @@ func testOnlyTargetSessionIsNotified(t *testing.T, d *storetest.DB) {
 	case <-b.FrameReady:
 		t.Error("a session was notified of another session's operation")
 	default:
+	}
+}
+
+func testBusyRouterAcknowledgesResults(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, time.Hour)
+	a := w.connect("s", "i", "a")
+	var ids []string
+	for range minBusyCalls + 2 {
+		w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard)
+		id, _ := a.expectStart("the operation")
+		ids = append(ids, id)
+	}
+	for _, id := range ids {
+		select {
+		case <-a.FrameReady: // Discard the signal for an earlier frame.
+		default:
+		}
+		a.sendOutcome(id, doneOutcome())
+		must.Receive(t, waitTimeout, "the signal for the acknowledgment", a.FrameReady)
+		if frame := a.NextFrame(); frame.GetId() != id || frame.GetReceived() == nil {
+			t.Fatalf("got %v, want the acknowledgment of %s", frame, id)
+		}
 	}
 }
 

@@ -71,7 +71,11 @@ func (s *Stream) NextFrame() *linkv1.OperationDown {
 func (s *Stream) HandleFrame(frame *linkv1.OperationUp) error {
 	var err error
 	var late, foreign bool
-	s.router.updateTracker(func(now time.Time) {
+	var acknowledging *Stream
+	if frame.GetOutcome().GetState() == linkv1.Outcome_STATE_DONE { // Other outcomes can start the operation again.
+		acknowledging = s
+	}
+	s.router.updateTrackerWithAck(acknowledging, func(now time.Time) {
 		if !s.forwardToRelay(frame) {
 			late, foreign = s.router.operationTracker.Ignores(s.sessionID, frame)
 			err = s.router.operationTracker.Received(now, s.sessionID, frame)
