@@ -234,6 +234,17 @@ func (r *Registry) List() (all []Account, revision string, complete bool) {
 	return all, strconv.FormatUint(r.listRevision, 10), r.loaded
 }
 
+// ListWithoutSessions is like List, but several times faster, because it omits the fields about sessions.
+func (r *Registry) ListWithoutSessions() (all []Account, complete bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all = make([]Account, 0, len(r.accounts))
+	for _, name := range slices.Sorted(maps.Keys(r.accounts)) {
+		all = append(all, r.accounts[name].Account)
+	}
+	return all, r.loaded
+}
+
 // Get returns the account with the given name.
 func (r *Registry) Get(name string) (Account, bool) {
 	r.mu.Lock()

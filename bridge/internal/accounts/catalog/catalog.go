@@ -42,7 +42,7 @@ func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 // partitionByRemoval separates the accounts that Clouddriver should list from the dynamic accounts that are being
 // removed.
 func (c Catalog) partitionByRemoval() (current, departing []accounts.Account, complete bool) {
-	all, _, complete := c.registry.List()
+	all, complete := c.registry.ListWithoutSessions()
 	current = all[:0] // Filter in place, because the list is large and belongs to this call.
 	for _, a := range all {
 		if a.Declaration.GetDynamic() != 0 && c.isBeingRemoved(a.Declaration.GetName()) {
