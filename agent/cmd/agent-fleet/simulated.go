@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,6 +28,8 @@ func runSimulatedAgents(ctx context.Context, arguments []string) error {
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
+	// The simulator needs less than one core. A second thread would mostly spin, on a core that the bridge needs.
+	runtime.GOMAXPROCS(1)
 	var fleet simulation.Fleet
 	content, err := os.ReadFile(*input)
 	if err == nil {
