@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -110,13 +111,15 @@ func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.App
 		if !tracked || t.FingerprintBefore == nil || step.Op.GetDelete() != nil {
 			continue
 		}
-		live, res := e.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
+		// Keep the read out of the history, which has the dry run and the change of the same object.
+		live, res := e.groups.getObjectWithRetry(call.WithRepeatedRead(ctx), time.Now().Add(reconnectTimeout),
+			a.Member, t.Ref)
 		if !res.ok() {
 			e.recordDisconnected(res)
 			return e.stepFailure(a.Member, step, res.toProblem(nil, step.MayTouchSecret))
 		}
 		reads[step.Ref.Key()] = objectRead{live, res.output}
-		current := live.Fingerprint()
+		current := res.decoder.Fingerprint(live)
 		unchanged := t.FingerprintBefore.ContentHash == current.ContentHash || t.ExpectedFingerprint != nil &&
 			t.ExpectedFingerprint.ContentHash == current.ContentHash
 		if t.ExpectedFingerprint == nil && step.Manifest != nil && live != nil {
@@ -196,7 +199,7 @@ func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detai
 		}
 	}
 	t := detail.Objects[step.Ref.Key()]
-	if t.Ref, t.FingerprintAfter = step.Ref, new(live.Fingerprint()); live != nil {
+	if t.Ref, t.FingerprintAfter = step.Ref, new(result.decoder.Fingerprint(live)); live != nil {
 		t.Ref = live.Ref()
 	}
 	t.unobservedVersion = live.UnobservedVersion()

@@ -221,7 +221,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		reason := t.Ref.String() + ": " + a.toProblem(nil, step.MayTouchSecret).Reason
 		return objectStatus{problem: rollout.Problem{Reason: reason}}
 	}
-	current := live.ContentFingerprint()
+	current := a.decoder.ContentFingerprint(live)
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
 		t.FingerprintAfter = new(live.Fingerprint())
 		c.detail.Objects[key] = t

@@ -57,7 +57,7 @@ func (e *execution) dryRunPlan(ctx context.Context, member string, detail *membe
 			expected, _ = a.decodeObject() // A dry run whose failure was ignored has no output.
 		}
 		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
-			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(expected.Fingerprint())
+			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(a.decoder.Fingerprint(expected))
 			detail.Objects[step.Ref.Key()] = t
 		}
 		changes.addStep(ctx, step, expected, a)
@@ -99,7 +99,7 @@ func (e *execution) recordBaseline(ctx context.Context, member string, step plan
 	if hasVersionCollision(step, live) {
 		return e.stepFailure(member, step, versionCollisionProblem(step)), false
 	}
-	fingerprint := live.Fingerprint()
+	fingerprint := a.decoder.Fingerprint(live)
 	t, inherited, err := e.inheritFromPreviousAttempt(member, step, fingerprint)
 	if err != nil {
 		return e.stepFailure(member, step, problemf("%s", err)), false

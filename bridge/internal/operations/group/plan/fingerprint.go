@@ -29,7 +29,10 @@ type Fingerprint struct {
 }
 
 // Fingerprint returns the fingerprint of a live object, which may be nil.
-func (o Object) Fingerprint() Fingerprint {
+func (o Object) Fingerprint() Fingerprint { return (*SharedDecoder)(nil).Fingerprint(o) }
+
+// Fingerprint is like Object.Fingerprint, but does not encode the values that o shares with other objects again.
+func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 	if o == nil {
 		return Fingerprint{}
 	}
@@ -43,7 +46,7 @@ func (o Object) Fingerprint() Fingerprint {
 		e := newScratchEncoder()
 		defer e.release()
 		spec = withoutReplicas(spec)
-		template := e.encode(spec["template"])
+		template := e.encode(s.encodedOrSelf(spec["template"]))
 		if spec["template"] != nil {
 			spec["template"] = template
 		}
@@ -61,33 +64,50 @@ func (o Object) Fingerprint() Fingerprint {
 	case o.LastApplied() != nil:
 		f.ContentHash = hashJSON(o.LastApplied().Content())
 	}
-	f.FullHash = o.fullHash(content)
+	f.FullHash = s.fullHash(o, content)
 	return f
 }
 
 // ContentFingerprint is like Fingerprint, but faster for a controller, because it omits the controller's
 // PodTemplateHash and FullHash. The result is sufficient for Fingerprint.Matches.
-func (o Object) ContentFingerprint() Fingerprint {
+func (o Object) ContentFingerprint() Fingerprint { return (*SharedDecoder)(nil).ContentFingerprint(o) }
+
+// ContentFingerprint is like Object.ContentFingerprint, but does not encode a shared template again.
+func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	if o == nil || !o.Ref().IsController() {
-		return o.Fingerprint()
+		return s.Fingerprint(o)
 	}
 	spec := o.NestedObject("spec")
 	replicas, _ := spec["replicas"].(json.Number)
-	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"),
-		ContentHash: hashJSON(withoutReplicas(spec))}
+	if spec = withoutReplicas(spec); spec["template"] != nil {
+		spec["template"] = s.encodedOrSelf(spec["template"])
+	}
+	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"), ContentHash: hashJSON(spec)}
 	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }
 
 // fullHash returns Fingerprint.FullHash. content must encode to the same JSON as o.comparableContent().
-func (o Object) fullHash(content map[string]any) string {
+func (s *SharedDecoder) fullHash(o Object, content map[string]any) string {
+	metadata := o.NestedObject("metadata")
+	var annotations any
+	if shared, found := s.findObject(metadata["annotations"]); found {
+		annotations = shared.encodedAnnotations()
+	} else {
+		annotations = withoutControllerAnnotations(metadata.NestedObject("annotations"))
+	}
+	return hashJSON([]any{content, o.Labels(), annotations, metadata["finalizers"]})
+}
+
+// withoutControllerAnnotations omits the annotations that the Deployment controller updates after a change.
+func withoutControllerAnnotations(all map[string]any) map[string]any {
 	annotations := map[string]any{}
-	for name, value := range o.NestedObject("metadata", "annotations") {
-		if !strings.HasPrefix(name, "deployment.kubernetes.io/") { // The controller updates these after a change.
+	for name, value := range all {
+		if !strings.HasPrefix(name, "deployment.kubernetes.io/") {
 			annotations[name] = value
 		}
 	}
-	return hashJSON([]any{content, o.Labels(), annotations, o.NestedObject("metadata")["finalizers"]})
+	return annotations
 }
 
 // comparableContent returns the content without the number of replicas, which an autoscaler may own.

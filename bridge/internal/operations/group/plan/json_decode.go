@@ -22,8 +22,8 @@ type fastDecoder struct {
 }
 
 // decodeFast returns the object at the start of content, or nil if the caller must use encoding/json.
-func decodeFast(content []byte, shared *SharedDecoder) Object {
-	d := fastDecoder{text: string(content), shared: shared}
+func decodeFast(content []byte) Object {
+	d := fastDecoder{text: string(content)}
 	if o, isObject := d.value(0).(map[string]any); isObject && !d.failed {
 		return o
 	}

@@ -17,7 +17,7 @@ const jsonSample = `{"kind":"Deployment", "n":[0,-1,2.50,1e3,true,false,null,[],
 // decodeFast accepted the input.
 func compareWithStandardLibrary(t *testing.T, content []byte) bool {
 	t.Helper()
-	got := decodeFast(content, nil)
+	got := decodeFast(content)
 	if got == nil {
 		return false
 	}

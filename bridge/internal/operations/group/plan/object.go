@@ -32,7 +32,7 @@ type Object map[string]any
 
 // Decode decodes one JSON object.
 func Decode(content []byte) (Object, error) {
-	if o := decodeFast(content, nil); o != nil {
+	if o := decodeFast(content); o != nil {
 		return o, nil
 	}
 	return decodeStandard(content)

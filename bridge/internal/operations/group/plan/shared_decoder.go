@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"encoding/json"
+	"reflect"
 	"strings"
 	"sync"
 )
@@ -27,14 +29,45 @@ type SharedDecoder struct {
 type sharedValue struct {
 	text   string
 	object map[string]any
+	// encoded returns the JSON that fingerprints hash. encodedAnnotations returns the same for a map of annotations.
+	encoded, encodedAnnotations func() encodedJSON
 }
 
-// Decode is like the function Decode.
+// Decode is like the function Decode, but also rejects text after the object. Content that it accepts is therefore
+// valid JSON.
 func (s *SharedDecoder) Decode(content []byte) (Object, error) {
-	if o := decodeFast(content, s); o != nil {
+	d := fastDecoder{text: string(content), shared: s}
+	if o, isObject := d.value(0).(map[string]any); isObject && !d.failed && strings.Trim(d.text, " \t\r\n") == "" {
 		return o, nil
 	}
+	if !json.Valid(content) {
+		return nil, errInvalidManifest
+	}
 	return decodeStandard(content)
+}
+
+// findObject returns the shared value whose object is value itself, and not only equal to value.
+func (s *SharedDecoder) findObject(value any) (_ sharedValue, found bool) {
+	if _, isObject := value.(map[string]any); s == nil || !isObject {
+		return sharedValue{}, false
+	}
+	address := reflect.ValueOf(value).UnsafePointer()
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, v := range s.values {
+		if reflect.ValueOf(v.object).UnsafePointer() == address {
+			return v, true
+		}
+	}
+	return sharedValue{}, false
+}
+
+// encodedOrSelf returns the encoding of a shared value, and any other value unchanged.
+func (s *SharedDecoder) encodedOrSelf(value any) any {
+	if shared, found := s.findObject(value); found {
+		return shared.encoded()
+	}
+	return value
 }
 
 // isSharedField reports whether a SharedDecoder shares the values of a field.
@@ -84,5 +117,9 @@ func (s *SharedDecoder) add(text string) {
 	v := sharedValue{text: strings.Clone(text)}
 	d := fastDecoder{text: v.text}
 	v.object, _ = d.value(0).(map[string]any)
+	v.encoded = sync.OnceValue(func() encodedJSON { return appendJSON(nil, v.object) })
+	v.encodedAnnotations = sync.OnceValue(func() encodedJSON {
+		return appendJSON(nil, withoutControllerAnnotations(v.object))
+	})
 	s.values = append(s.values, v)
 }

@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -110,9 +111,9 @@ func NewCodec() *Codec {
 	return &Codec{encoder: encoder, decoder: decoder}
 }
 
-// Encode returns the compressed JSON of a value.
+// Encode returns the compressed JSON of a value. Entry.Before and Outcome.After must be valid JSON.
 func (c *Codec) Encode(value any) ([]byte, error) {
-	content, err := json.Marshal(value)
+	content, err := marshalState(value)
 	if err != nil {
 		return nil, errInvalidState
 	}
@@ -123,6 +124,40 @@ func (c *Codec) Encode(value any) ([]byte, error) {
 		return nil, ErrTooLarge
 	}
 	return content, nil
+}
+
+// marshalState is like json.Marshal, but copies the objects in entries and outcomes as they are. They are most of a
+// state, and validating them again would take as long as compressing them.
+func marshalState(value any) ([]byte, error) {
+	switch list := value.(type) {
+	case []Entry:
+		return marshalList(list, "before", func(e *Entry) *json.RawMessage { return &e.Before })
+	case []Outcome:
+		return marshalList(list, "after", func(o *Outcome) *json.RawMessage { return &o.After })
+	}
+	return json.Marshal(value)
+}
+
+// marshalList encodes a list of structs. field returns the field that is copied, whose JSON name is name.
+func marshalList[T any](list []T, name string, field func(*T) *json.RawMessage) ([]byte, error) {
+	parts := [][]byte{[]byte("[")}
+	for i, item := range list {
+		raw := *field(&item)
+		*field(&item) = nil
+		rest, err := json.Marshal(item)
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			parts = append(parts, []byte(","))
+		}
+		if len(raw) == 0 {
+			parts = append(parts, rest)
+		} else { // The struct has other fields, so rest starts with a brace and a field name.
+			parts = append(parts, []byte(`{"`+name+`":`), raw, []byte(","), rest[1:])
+		}
+	}
+	return bytes.Join(append(parts, []byte("]")), nil), nil
 }
 
 // Decode is the inverse of Encode.
