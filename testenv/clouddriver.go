@@ -66,7 +66,11 @@ func (c *clouddriverComponent) config() map[string]any {
 			"jdbcUrl": "jdbc:mysql://" + loopback(c.database.port) + "/" + databaseName,
 			"user":    clouddriverUser, "password": c.database.password,
 		}
-		if c.distribution.Generation == build.Jakarta && !isMySQL() {
+		if c.database.kind == PostgresDatabase {
+			settings["jdbcUrl"] = "jdbc:postgresql://" + loopback(c.database.port) + "/" + databaseName
+			settings["dialect"] = "POSTGRES"
+		}
+		if c.distribution.Generation == build.Jakarta && c.database.kind == MariaDBDatabase {
 			// Without this setting, the newer generation sends MySQL-only statements to MariaDB. The health check
 			// reports UP, but no row is written.
 			settings["dialect"] = "MARIADB"

@@ -22,10 +22,12 @@ func TestClouddriverConfig_SetsMariaDBDialectOnlyForJakarta(t *testing.T) {
 		generation build.Generation
 		server     string
 		want       bool
-	}{{build.Javax, "", false}, {build.Jakarta, "", true}, {build.Jakarta, "mysql", false}} {
-		t.Setenv(databaseVariable, test.server)
+	}{
+		{build.Javax, MariaDBDatabase, false}, {build.Jakarta, MariaDBDatabase, true},
+		{build.Jakarta, MySQLDatabase, false}, {build.Jakarta, PostgresDatabase, false},
+	} {
 		c := &clouddriverComponent{dir: "/d", distribution: &build.Clouddriver{Generation: test.generation}, port: 7002,
-			database: &database{port: 3306, password: "p"}}
+			database: &database{kind: test.server, port: 3306, password: "p"}}
 		text, err := yaml.Marshal(c.config())
 		if err != nil {
 			t.Fatal(err)

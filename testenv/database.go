@@ -1,9 +1,9 @@
 package testenv
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"database/sql"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -11,15 +11,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
 	"github.com/fairlead/fairlead/testenv/internal/process"
 	mysql "github.com/go-sql-driver/mysql"
 )
 
-// database holds the settings of one MariaDB or MySQL server.
+// database holds the settings of one database server.
 type database struct {
+	kind     string // one of DatabaseKinds
 	dir      string
 	port     int
 	password string // shared by the three users below
@@ -37,7 +37,10 @@ const (
 	adminUser       = "testenv"     // all privileges, for tests and developers
 )
 
-func newDatabase(dir string, templates bool, arguments []string) (*database, error) {
+func newDatabase(kind, dir string, templates bool, arguments []string) (*database, error) {
+	if err := validateDatabaseKind(kind); err != nil {
+		return nil, err
+	}
 	port, err := freePort()
 	if err != nil {
 		return nil, err
@@ -47,6 +50,7 @@ func newDatabase(dir string, templates bool, arguments []string) (*database, err
 		return nil, err
 	}
 	return &database{
+		kind:            kind,
 		dir:             dir,
 		port:            port,
 		password:        hex.EncodeToString(random),
@@ -55,14 +59,38 @@ func newDatabase(dir string, templates bool, arguments []string) (*database, err
 	}, nil
 }
 
-// dsn returns the go-sql-driver DSN for a user.
+// dsn returns the DSN for a user.
 func (d *database) dsn(user string) string {
+	if d.kind == PostgresDatabase {
+		return fmt.Sprintf("postgres://%s:%s@%s/%s?sslmode=disable", user, d.password, loopback(d.port), databaseName)
+	}
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Passwd, cfg.Net, cfg.Addr, cfg.DBName = user, d.password, "tcp", loopback(d.port), databaseName
 	return cfg.FormatDSN()
 }
 
-// databaseVariable selects the server for all environments and tests: "mysql" for MySQL 8, or "mariadb", the default.
+// The kinds of database servers.
+const (
+	MariaDBDatabase  = "mariadb"
+	MySQLDatabase    = "mysql"
+	PostgresDatabase = "postgres"
+)
+
+// DatabaseKinds returns the values of Options.Database.
+func DatabaseKinds() []string { return []string{MariaDBDatabase, MySQLDatabase, PostgresDatabase} }
+
+// DefaultDatabase returns the kind of server in FAIRLEAD_TEST_DATABASE, or MariaDBDatabase if the variable is empty.
+func DefaultDatabase() string { return cmp.Or(os.Getenv(databaseVariable), MariaDBDatabase) }
+
+func validateDatabaseKind(kind string) error {
+	if !slices.Contains(DatabaseKinds(), kind) {
+		return fmt.Errorf("no database %q: set --database or %s to one of %s", kind, databaseVariable,
+			strings.Join(DatabaseKinds(), ", "))
+	}
+	return nil
+}
+
+// databaseVariable selects the server for all environments and tests.
 const databaseVariable = "FAIRLEAD_TEST_DATABASE"
 
 // databaseFlavor describes how to run either MariaDB or MySQL.
@@ -72,12 +100,9 @@ type databaseFlavor struct {
 	installCommand, arguments []string
 }
 
-// isMySQL reports whether environments and tests use MySQL instead of MariaDB.
-func isMySQL() bool { return os.Getenv(databaseVariable) == "mysql" }
-
-func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (databaseFlavor, error) {
-	switch chosen := os.Getenv(databaseVariable); chosen {
-	case "mysql":
+func findFlavor(ctx context.Context, cache *build.Cache, kind string, arguments []string) (databaseFlavor, error) {
+	switch kind {
+	case MySQLDatabase:
 		server, err := cache.MySQL(ctx)
 		return databaseFlavor{
 			server: server,
@@ -86,7 +111,7 @@ func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (da
 			// The performance schema stays enabled, because it counts the changed rows of each table.
 			arguments: []string{"--mysqlx=0", "--innodb-redo-log-capacity=64M"},
 		}, err
-	case "", "mariadb":
+	default:
 		server, err := cache.Tool(ctx, build.MariaDB())
 		if err != nil {
 			return databaseFlavor{}, err
@@ -98,8 +123,6 @@ func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (da
 				"--auth-root-authentication-method=normal", "--innodb-log-file-size=32M"},
 			arguments: []string{"--userstat=1", "--performance-schema=off", "--innodb-log-file-size=32M"},
 		}, err
-	default:
-		return databaseFlavor{}, fmt.Errorf("%s=%q: choose mysql or mariadb", databaseVariable, chosen)
 	}
 }
 
@@ -139,7 +162,10 @@ func (k databaseFlavor) createDataDir(ctx context.Context, cache *build.Cache, d
 
 // install creates the data directory and returns the server's process spec.
 func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spec, error) {
-	k, err := findFlavor(ctx, cache, d.arguments)
+	if d.kind == PostgresDatabase {
+		return d.installPostgres(ctx, cache)
+	}
+	k, err := findFlavor(ctx, cache, d.kind, d.arguments)
 	if err != nil {
 		return process.Spec{}, err
 	}
@@ -213,15 +239,13 @@ var catsTemplates = []string{
 		KEY rel_type_idx (rel_type), KEY rel_ids_type_idx (id, rel_type, rel_id)) ENGINE=InnoDB`,
 }
 
-// awaitReady blocks until the server responds to queries.
+// awaitReady blocks until a new server responds to queries, and completes its setup.
 func (d *database) awaitReady(ctx context.Context, p *process.Process) error {
-	db, err := sql.Open("mysql", d.dsn(adminUser))
-	if err != nil {
+	err := awaitProcess(ctx, p, startupTimeout(p.Name), func(ctx context.Context) error {
+		return probe(ctx, mysqlProbePrefix+d.dsn(adminUser))
+	})
+	if err != nil || d.kind != PostgresDatabase {
 		return err
 	}
-	defer func() { _ = db.Close() }()
-	return awaitProcess(ctx, p, time.Minute, func(ctx context.Context) error {
-		var one int
-		return db.QueryRowContext(ctx, "SELECT 1").Scan(&one)
-	})
+	return d.initializePostgres(ctx)
 }

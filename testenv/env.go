@@ -57,7 +57,8 @@ type Clouddriver struct {
 	Log     string `json:"log"`
 }
 
-// MySQLServer describes the database server. DSN belongs to a user with all privileges.
+// MySQLServer describes the database server, which can also be PostgreSQL. DSN belongs to a user with all privileges,
+// and OpenDatabase accepts it.
 type MySQLServer struct {
 	DSN string `json:"dsn"`
 	PID int    `json:"pid"`

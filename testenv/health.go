@@ -2,7 +2,6 @@ package testenv
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"io"
 	"net/http"
@@ -31,7 +30,7 @@ func probe(ctx context.Context, health string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if dsn, ok := strings.CutPrefix(health, mysqlProbePrefix); ok {
-		db, err := sql.Open("mysql", dsn)
+		db, err := OpenDatabase(dsn)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +89,9 @@ type Options struct {
 	// JavaArgs are additional JVM arguments for Clouddriver. The defaults favor a small heap and a quick start over
 	// request speed.
 	JavaArgs []string `json:"java,omitempty"`
-	// DatabaseArgs are additional arguments for MariaDB. The defaults use a small buffer pool and redo log for a quick
+	// Database is one of DatabaseKinds. The default is DefaultDatabase.
+	Database string `json:"databaseKind,omitempty"`
+	// DatabaseArgs are additional arguments for the server. The defaults use a small buffer pool and log for a quick
 	// start, which causes repeated page writes under heavy load.
 	DatabaseArgs []string `json:"database,omitempty"`
 	// ConfigureBridge and ConfigureAgent, if set, modify each fairlead-bridge.yml and armory-agent.yml. An agent's
@@ -121,6 +124,10 @@ func (o *Options) validate() error {
 		if err := build.CheckRelease(o.Clouddriver); err != nil {
 			return err
 		}
+	}
+	o.Database = cmp.Or(o.Database, DefaultDatabase())
+	if err := validateDatabaseKind(o.Database); err != nil {
+		return err
 	}
 	if o.Clusters == 0 {
 		o.Clusters = 1

@@ -2,7 +2,6 @@ package testenv
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"os"
 	"path/filepath"
@@ -14,26 +13,35 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// Database is a MariaDB server for one test, or a MySQL server if FAIRLEAD_TEST_DATABASE is mysql.
+// Database is a database server for one test. FAIRLEAD_TEST_DATABASE selects the kind, and the default is MariaDB.
 type Database struct {
-	// DSN is the go-sql-driver DSN of the clouddriver database, for a user with all privileges.
+	// DSN is the DSN of the clouddriver database, for a user with all privileges. OpenDatabase accepts it.
 	DSN string
-	// MariaDB reports whether the server is MariaDB rather than MySQL.
+	// MariaDB reports whether the server is MariaDB rather than MySQL or PostgreSQL.
 	MariaDB bool
 	// PID is the server's process ID, and Log is the path of its log.
 	PID int
 	Log string
 }
 
-// MySQL starts a server for one test, with a clouddriver database that contains only the cache table templates.
-// arguments are additional server arguments. Startup takes about a second, so tests that can share a server should be
-// subtests. It skips the test if the server is unavailable.
+// MySQL is like StartDatabase, but always starts MariaDB or MySQL.
 func MySQL(t testing.TB, arguments ...string) *Database {
+	t.Helper()
+	if DefaultDatabase() == PostgresDatabase {
+		return StartDatabase(t, MariaDBDatabase, arguments...)
+	}
+	return StartDatabase(t, DefaultDatabase(), arguments...)
+}
+
+// StartDatabase starts a server for one test, with a clouddriver database that contains only the cache table templates.
+// kind is one of DatabaseKinds, and arguments are additional server arguments. Startup takes about a second, so tests
+// that can share a server should be subtests. It skips the test if the server is unavailable.
+func StartDatabase(t testing.TB, kind string, arguments ...string) *Database {
 	t.Helper()
 	ctx := t.Context()
 	cache := openCache(t)
 	dir := t.TempDir()
-	server, err := newDatabase(filepath.Join(dir, "mysql"), true, arguments)
+	server, err := newDatabase(kind, filepath.Join(dir, "mysql"), true, arguments)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,40 +51,13 @@ func MySQL(t testing.TB, arguments ...string) *Database {
 	if err := server.awaitReady(ctx, p); err != nil {
 		t.Fatal(err)
 	}
-	return &Database{DSN: server.dsn(adminUser), MariaDB: !isMySQL(), PID: p.PID, Log: p.Log}
+	return &Database{DSN: server.dsn(adminUser), MariaDB: kind == MariaDBDatabase, PID: p.PID, Log: p.Log}
 }
 
 // RowsChanged returns the number of rows inserted, changed or deleted in each table since the server started. It omits
-// tables that were never written. MySQL, unlike MariaDB, also counts updates that changed nothing.
+// tables that were never written. Only MariaDB omits updates that changed nothing.
 func (d *Database) RowsChanged(ctx context.Context) (map[string]int64, error) {
 	return rowsChanged(ctx, d.DSN)
-}
-
-func rowsChanged(ctx context.Context, dsn string) (map[string]int64, error) {
-	db, err := sql.Open("mysql", dsn)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = db.Close() }()
-	query := "SELECT TABLE_NAME, ROWS_CHANGED FROM information_schema.TABLE_STATISTICS WHERE TABLE_SCHEMA = ? AND ROWS_CHANGED > 0"
-	if isMySQL() {
-		query = "SELECT OBJECT_NAME, COUNT_INSERT + COUNT_UPDATE + COUNT_DELETE FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_SCHEMA = ? AND COUNT_WRITE > 0"
-	}
-	rows, err := db.QueryContext(ctx, query, databaseName)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = rows.Close() }()
-	changed := map[string]int64{}
-	for rows.Next() {
-		var table string
-		var count int64
-		if err := rows.Scan(&table, &count); err != nil {
-			return nil, err
-		}
-		changed[table] = count
-	}
-	return changed, rows.Err()
 }
 
 // Cluster is a running control plane.

@@ -39,6 +39,28 @@ func TestMySQL_HasTemplatesAndCountsRows(t *testing.T) {
 	}
 }
 
+func TestPostgres_HasTemplatesAndCountsRows(t *testing.T) {
+	database := StartDatabase(t, PostgresDatabase)
+	db, err := OpenDatabase(database.DSN)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = db.Close() }()
+	if _, err := db.ExecContext(t.Context(), "CREATE TABLE `cats_v1_replicaSet` (LIKE cats_v1_resource_template)"); err != nil {
+		t.Fatal(err)
+	}
+	for want := range int64(3) {
+		changed, err := database.RowsChanged(t.Context())
+		if err != nil || changed["cats_v1_replicaset"] != want {
+			t.Fatalf("rows changed: %v, %v; want %d", changed, err, want)
+		}
+		if _, err := db.ExecContext(t.Context(), "INSERT INTO cats_v1_replicaSet VALUES (?, 'x', 'h', '{}', ?)", "a",
+			want); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestKube_ServesDefaultNamespace(t *testing.T) {
 	cluster := Kube(t)
 	config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig)

@@ -105,7 +105,7 @@ func newLauncher(options Options) (*launcher, error) {
 	if err := os.MkdirAll(u.file("logs"), 0o755); err != nil {
 		return nil, err
 	}
-	if u.database, err = newDatabase(u.file("mysql"), options.Clouddriver == NoClouddriver ||
+	if u.database, err = newDatabase(options.Database, u.file("mysql"), options.Clouddriver == NoClouddriver ||
 		options.Clouddriver == PluginHost, options.DatabaseArgs); err != nil {
 		return nil, err
 	}
@@ -341,7 +341,7 @@ func (u *launcher) startMySQL(ctx context.Context) error {
 		return err
 	}
 	u.env.MySQL.PID = p.PID
-	if err := awaitHealthy(ctx, p); err != nil {
+	if err := u.database.awaitReady(ctx, p); err != nil {
 		return err
 	}
 	u.progress.Finish("mysql", "ready on %s", loopback(u.database.port))

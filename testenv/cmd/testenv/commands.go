@@ -66,6 +66,8 @@ func upCommand(dir *string) *cobra.Command {
 	flags := command.Flags()
 	flags.StringVar(&options.Clouddriver, "clouddriver", "", "release of Clouddriver (1.38, 2026.2), or "+
 		testenv.NoClouddriver+" (default: the newest available)")
+	flags.StringVar(&options.Database, "database", testenv.DefaultDatabase(),
+		"database server: "+strings.Join(testenv.DatabaseKinds(), ", "))
 	flags.BoolVar(&options.Stock, "stock", false,
 		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
 	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")

@@ -20,7 +20,8 @@ const (
 
 // rootArtifacts are the artifacts from which the class path is resolved. The first two are required; the others are
 // used if the repository has them.
-var rootArtifacts = []string{"clouddriver-web", "clouddriver-kubernetes", "clouddriver-sql", "clouddriver-sql-mysql"}
+var rootArtifacts = []string{"clouddriver-web", "clouddriver-kubernetes", "clouddriver-sql", "clouddriver-sql-mysql",
+	"clouddriver-sql-postgres"}
 
 // configuredRepositoryCandidates returns the Clouddrivers in the repository that repositoryVariable specifies.
 func (c *Cache) configuredRepositoryCandidates(value string) ([]candidate, error) {

@@ -70,6 +70,31 @@ func MariaDBInstall() Tool {
 	return tool
 }
 
+// Postgres returns the PostgreSQL server in PATH, such as conda-forge's, or else the newest of Debian's.
+func Postgres() Tool {
+	return Tool{
+		Part: "postgres", Name: "PostgreSQL", Packages: []string{"postgresql"},
+		Find: func() (string, error) {
+			path, err := lookPath("postgres")
+			if err == nil {
+				return filepath.EvalSymlinks(path) // initdb is next to the real file.
+			}
+			if paths, _ := filepath.Glob("/usr/lib/postgresql/[1-9][0-9]/bin/postgres"); len(paths) > 0 {
+				return paths[len(paths)-1], nil
+			}
+			return "", err
+		},
+	}
+}
+
+// PgBouncer returns the connection pooler for PostgreSQL.
+func PgBouncer() Tool {
+	return Tool{
+		Part: "pgbouncer", Name: "PgBouncer", Packages: []string{"pgbouncer"},
+		Find: func() (string, error) { return lookPath("pgbouncer") },
+	}
+}
+
 // Redis returns the Redis server. The binary in redis-tools acts as a server when it is invoked as redis-server. That
 // package, unlike redis-server, starts no service.
 func Redis() Tool {

@@ -46,6 +46,8 @@ func Gate() []Part {
 		compilePart("vault", (*build.Cache).VaultProgram),
 		compilePart("tools", (*build.Cache).Tools),
 		toolPart("mariadb", build.MariaDB()),
+		toolPart("postgres", build.Postgres()),
+		toolPart("pgbouncer", build.PgBouncer()),
 		toolPart("gcc", build.CCompiler()),
 		toolPart("chromium", build.Chromium()),
 		downloadPart("axe", (*build.Cache).Axe),

@@ -9,12 +9,15 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // procStat holds the fields of /proc/PID/stat that identify a process.
 type procStat struct {
 	state      byte
-	startTicks uint64 // clock ticks since boot
+	parent     string
+	startTicks uint64   // clock ticks since boot
+	cpuTicks   []string // of the process and of its children that have exited
 }
 
 func readStat(pid int) (procStat, error) {
@@ -25,12 +28,37 @@ func readStat(pid int) (procStat, error) {
 	// The second field is the program name in parentheses, and may itself contain spaces and parentheses.
 	end := bytes.LastIndexByte(content, ')')
 	fields := strings.Fields(string(content[end+1:]))
-	const state, started = 0, 19 // fields 3 and 22 of proc(5)
+	const state, parent, started = 0, 1, 19 // fields 3, 4 and 22 of proc(5)
 	if end < 0 || len(fields) <= started {
 		return procStat{}, errors.New("unreadable /proc/PID/stat")
 	}
 	ticks, err := strconv.ParseUint(fields[started], 10, 64)
-	return procStat{state: fields[state][0], startTicks: ticks}, err
+	return procStat{state: fields[state][0], parent: fields[parent], startTicks: ticks,
+		cpuTicks: fields[11:15]}, err
+}
+
+// Children returns the IDs of a process's children.
+func Children(parent int) (children []int) {
+	directories, _ := filepath.Glob("/proc/[0-9]*")
+	for _, directory := range directories {
+		pid, _ := strconv.Atoi(filepath.Base(directory))
+		if s, err := readStat(pid); err == nil && s.parent == strconv.Itoa(parent) {
+			children = append(children, pid)
+		}
+	}
+	return children
+}
+
+// CPUTime returns the CPU time that a process and its children have used.
+func CPUTime(pid int) (total time.Duration) {
+	for _, pid := range append(Children(pid), pid) {
+		s, _ := readStat(pid) // The time of a child that has exited moves to its parent.
+		for _, field := range s.cpuTicks {
+			ticks, _ := strconv.Atoi(field)
+			total += time.Duration(ticks) * 10 * time.Millisecond
+		}
+	}
+	return total
 }
 
 func bootID() string {

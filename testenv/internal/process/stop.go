@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 // pollInterval is how often Wait checks a process. There is no portable way to be notified when a process that is not a
 // child exits.
 const pollInterval = 20 * time.Millisecond
+
+// abortTimeout is how long a process may take to exit on its AbortSignal.
+const abortTimeout = 10 * time.Second
 
 // Signal sends a signal to the process if it is alive, and reports whether the signal was sent.
 func (p *Process) Signal(signal syscall.Signal) bool {
@@ -41,7 +45,7 @@ func (p *Process) Wait(ctx context.Context) error {
 
 // Stop sends SIGTERM and, after grace, SIGKILL. It does not stop the process's children; use Table.StopAll for that.
 func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
-	if !p.Signal(syscall.SIGTERM) {
+	if !p.Signal(cmp.Or(p.StopSignal, syscall.SIGTERM)) {
 		return nil
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, grace)
@@ -54,6 +58,11 @@ func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 
 // Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill(ctx context.Context) error {
+	if p.AbortSignal != 0 && p.Signal(p.AbortSignal) {
+		abortCtx, cancel := context.WithTimeout(ctx, abortTimeout)
+		defer cancel()
+		_ = p.Wait(abortCtx) // A process that keeps running is killed below.
+	}
 	if !p.Signal(syscall.SIGKILL) {
 		return nil
 	}
@@ -73,7 +82,7 @@ func (t *Table) StopAll(ctx context.Context, grace time.Duration) error {
 		return err
 	}
 	for _, p := range all {
-		p.Signal(syscall.SIGTERM)
+		p.Signal(cmp.Or(p.StopSignal, syscall.SIGTERM))
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()

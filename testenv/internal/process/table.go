@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -37,6 +38,13 @@ type Spec struct {
 	// KillWithParent makes DiesWithParent use SIGKILL instead of SIGTERM. It is for processes that have no children and
 	// whose files may be deleted at any time.
 	KillWithParent bool `json:"abrupt,omitempty"`
+	// User, unless it is 0, is the user and group ID under which the process runs.
+	User uint32 `json:"user,omitempty"`
+	// StopSignal, if set, replaces SIGTERM as the request for a graceful shutdown.
+	StopSignal syscall.Signal `json:"stopSignal,omitempty"`
+	// AbortSignal, if set, makes the process and its children exit without a shutdown. It precedes SIGKILL, and is
+	// also the signal of DiesWithParent.
+	AbortSignal syscall.Signal `json:"abortSignal,omitempty"`
 }
 
 // Process is the table's record of a started process.
@@ -97,8 +105,11 @@ func (t *Table) Start(spec Spec) (*Process, error) {
 	defer func() { _ = null.Close() }()
 
 	attributes := &syscall.SysProcAttr{Setpgid: true}
+	if spec.User != 0 {
+		attributes.Credential = &syscall.Credential{Uid: spec.User, Gid: spec.User}
+	}
 	if spec.DiesWithParent {
-		attributes.Pdeathsig = syscall.SIGTERM // lets a control plane stop its own children
+		attributes.Pdeathsig = cmp.Or(spec.AbortSignal, syscall.SIGTERM) // lets a control plane stop its own children
 		if spec.KillWithParent {
 			attributes.Pdeathsig = syscall.SIGKILL
 		}
