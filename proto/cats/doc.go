@@ -12,8 +12,8 @@
 //   - A link exists if and only if the rows at both of its ends exist.
 //   - Applications and clusters have constant bodies. They are created with their first member and deleted with their
 //     last.
-//   - If MySQL treats several IDs as equal (utf8mb4_unicode_ci), only the first in byte order is written. Problems
-//     reports the others.
+//   - If the database treats several IDs as equal (utf8mb4_unicode_ci on MySQL), only the first in byte order is
+//     written. Problems reports the others.
 //   - A Secret's data never appears in a body.
 //   - Objects are neither modified nor retained. An Inventory keeps only a key, a hash and references for each object.
 //

@@ -332,7 +332,7 @@ func (r *record) ensureOptionalFields() *optionalRecordFields {
 // none of them has a row.
 func (f *caseFoldedTables) recordWithRow(r *record) *record {
 	for _, o := range f.collisions(r) {
-		if o.hasRow {
+		if o.hasRow && canCollide(o, r) {
 			return o
 		}
 	}

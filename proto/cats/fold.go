@@ -120,11 +120,17 @@ func (f *caseFoldedTables) collisions(r *record) []*record {
 // sortsFirstAmongCollisions reports whether r sorts first, in byte order, among the records that collide with it.
 func (f *caseFoldedTables) sortsFirstAmongCollisions(r *record) bool {
 	for _, o := range f.collisions(r) {
-		if o != r && compareIDs(o, r) < 0 {
+		if o != r && canCollide(o, r) && compareIDs(o, r) < 0 {
 			return false
 		}
 	}
 	return true
+}
+
+// canCollide reports whether two records with the same folded path have the same key in the database. PostgreSQL
+// compares exactly, but a colon and a semicolon in a name still result in the same ID.
+func canCollide(a, b *record) bool {
+	return a.table.dialect == MySQL || bytes.Equal(appendID(nil, "", a.key()), appendID(nil, "", b.key()))
 }
 
 // compareIDs orders records by ID, and by path if their IDs are identical.

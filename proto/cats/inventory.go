@@ -23,6 +23,7 @@ type Options struct {
 type Inventory struct {
 	account string
 	options Options
+	dialect Dialect
 
 	tables             map[Type]*table
 	tablesByFoldedType map[string]*caseFoldedTables
@@ -136,7 +137,8 @@ func (r *record) idError() error {
 	if !r.idTooLong {
 		return nil
 	}
-	return fmt.Errorf("%w: %s (limit: %d characters)", ErrTooLong, r.key(), MaximumIDLength)
+	_, limit, unit := r.table.dialect.measureID(nil)
+	return fmt.Errorf("%w: %s (limit: %d %s)", ErrTooLong, r.key(), limit, unit)
 }
 
 // updateRecord records that the object of r exists and has the given body. It also updates the edges of r from the
@@ -238,7 +240,7 @@ func (inv *Inventory) Missing() []Key {
 func (inv *Inventory) Problems() []Problem {
 	var problems []Problem
 	for t, table := range inv.tables {
-		if len(t) > MaximumTypeLength && table.rowDigest.count > 0 {
+		if !inv.dialect.CanLinkTo(t) && table.rowDigest.count > 0 {
 			problems = append(problems, Problem{Key{Type: t}, fmt.Sprintf(
 				"cannot write links to this kind: its name has %d characters, and the limit is %d", len(t),
 				MaximumTypeLength)})
@@ -255,8 +257,11 @@ func (inv *Inventory) Problems() []Problem {
 		for _, collisions := range f.byFoldedPath {
 			for _, r := range collisions {
 				if !r.hasRow && !r.idTooLong {
-					problems = append(problems,
-						Problem{r.key(), "in MySQL, the ID collides with the ID of " + f.recordWithRow(r).key().String()})
+					text := "the ID collides with the ID of " + f.recordWithRow(r).key().String()
+					if inv.dialect == MySQL {
+						text = "in MySQL, " + text
+					}
+					problems = append(problems, Problem{r.key(), text})
 				}
 			}
 		}
@@ -279,7 +284,8 @@ func (inv *Inventory) ensureTable(t Type) *table {
 	if table := inv.tables[t]; table != nil {
 		return table
 	}
-	table := &table{typ: t, cachedByCoreAgent: t.isLogical() || t.Native(), records: make(map[string]*record)}
+	table := &table{typ: t, dialect: inv.dialect, cachedByCoreAgent: t.isLogical() || t.Native(),
+		records: make(map[string]*record)}
 	inv.tables[t] = table
 	folded := strings.ToLower(string(t))
 	f := inv.tablesByFoldedType[folded]
@@ -320,9 +326,8 @@ func (inv *Inventory) ensureRecord(k Key) *record {
 	table, path := inv.ensureTable(k.Type), k.rawPath()
 	r := &record{table: table, path: path, slashIndex: int32(len(path) - len(k.Name) - 1)}
 	inv.tracker.hasher.buffer = appendID(inv.tracker.hasher.buffer[:0], inv.account, k)
-	if n := len(inv.tracker.hasher.buffer); n > MaximumIDLength {
-		r.idTooLong = utf16Length(string(inv.tracker.hasher.buffer)) > MaximumIDLength
-	}
+	length, limit, _ := inv.dialect.measureID(inv.tracker.hasher.buffer)
+	r.idTooLong = length > limit
 	table.records[path] = r
 	switch k.Type {
 	case Clusters:

@@ -37,13 +37,7 @@ func (k Key) String() string {
 //	kubernetes.v2:infrastructure:pod:account:namespace:name
 //	kubernetes.v2:logical:clusters:account:application:cluster
 //	kubernetes.v2:logical:applications:name
-func (k Key) ID(account string) (string, error) {
-	id := string(appendID(nil, account, k))
-	if n := utf16Length(id); n > MaximumIDLength {
-		return "", fmt.Errorf("%w: %s has %d characters, and the limit is %d", ErrTooLong, k, n, MaximumIDLength)
-	}
-	return id, nil
-}
+func (k Key) ID(account string) (string, error) { return MySQL.ID(k, account) }
 
 const (
 	infrastructurePrefix = "kubernetes.v2:infrastructure:"

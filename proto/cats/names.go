@@ -10,10 +10,11 @@ import (
 // longer value.
 const MaximumTableNamespace = 38
 
-// Limits from Clouddriver's SqlConstraints for MySQL.
+// Limits from Clouddriver's SqlConstraints. PostgreSQL has no limit for caching agent names.
 const (
-	maxTableNameLength = 64
-	maxAgentNameLength = 127
+	maxTableNameLength         = 64
+	maxPostgresTableNameLength = 63
+	maxAgentNameLength         = 127
 )
 
 // keptAgentNameLength is how much of a long caching agent name precedes the 32 digits of its hash.
@@ -28,36 +29,41 @@ const (
 // AgentName returns the value of the agent column for rows of a type. It is the name of the caching agent that
 // Clouddriver's built-in provider would use with one cache thread. The existing rows therefore stay valid when an
 // account moves between that provider and Fairlead. Set custom if the account's customResources list the kind.
-func AgentName(account string, t Type, custom bool) string {
+func (d Dialect) AgentName(account string, t Type, custom bool) string {
 	switch {
 	case custom:
-		return shortenAgentName(fmt.Sprintf("%s/CustomKubernetes(%s)[1/1]", account, t))
+		return d.fitAgentName(fmt.Sprintf("%s/CustomKubernetes(%s)[1/1]", account, t))
 	case t.isLogical() || t.Native():
-		return shortenAgentName(account + "/" + coreAgentClass + "[1/1]")
+		return d.fitAgentName(account + "/" + coreAgentClass + "[1/1]")
 	default:
-		return shortenAgentName(account + "/" + unregisteredAgentClass + "[1/1]")
+		return d.fitAgentName(account + "/" + unregisteredAgentClass + "[1/1]")
 	}
 }
 
 // RelAgentName returns the value of the rel_agent column for links to a type, such as "pod:account/KubernetesCore…".
-func RelAgentName(account string, to Type, custom bool) string {
-	return shortenAgentName(string(to) + ":" + AgentName(account, to, custom))
+func (d Dialect) RelAgentName(account string, to Type, custom bool) string {
+	return d.fitAgentName(string(to) + ":" + d.AgentName(account, to, custom))
 }
 
 // AgentPrefix returns the text that starts the rel_agent column of all of an account's links to relType or, if relType
 // is empty, the agent column of all its rows. complete reports whether the prefix includes the whole account name. If
 // it does not, accounts with similar names have the same prefix.
-func AgentPrefix(account string, relType Type) (prefix string, complete bool) {
+func (d Dialect) AgentPrefix(account string, relType Type) (prefix string, complete bool) {
 	whole := account + "/"
 	if relType != "" {
 		whole = string(relType) + ":" + whole
+	}
+	if d == PostgreSQL {
+		return whole, true
 	}
 	prefix, _ = truncateUTF16(whole, keptAgentNameLength)
 	return prefix, prefix == whole
 }
 
 // MayBeShortened reports whether a value of the agent or rel_agent column has the length of a shortened name.
-func MayBeShortened(agent string) bool { return utf16Length(agent) == maxAgentNameLength }
+func (d Dialect) MayBeShortened(agent string) bool {
+	return d == MySQL && utf16Length(agent) == maxAgentNameLength
+}
 
 // PollingAgentNames returns the values that Clouddriver's built-in provider writes to the agent column for an account
 // with up to maxThreads cache threads. It omits the caching agents of declared custom resources.
@@ -75,7 +81,7 @@ func PollingAgentNames(account string, maxThreads int) (names []string) {
 // TableName returns the name of the table for a type's rows or, if rel is true, for its links
 // (SqlNames.checkTableName). namespace is Clouddriver's sql.table-namespace, which is usually empty and at most
 // MaximumTableNamespace characters long.
-func TableName(namespace string, t Type, rel bool) string {
+func (d Dialect) TableName(namespace string, t Type, rel bool) string {
 	base, suffix := "cats_v1_", ""
 	if namespace != "" {
 		base += namespace + "_"
@@ -83,16 +89,20 @@ func TableName(namespace string, t Type, rel bool) string {
 	if rel {
 		suffix = "_rel"
 	}
-	return shortenTableName(base, sanitizeTableName(string(t)), suffix)
+	if d == PostgreSQL {
+		// Clouddriver does not quote the name, so the server folds it to lowercase.
+		return strings.ToLower(shortenTableName(base, sanitizeTableName(string(t)), suffix, maxPostgresTableNameLength))
+	}
+	return shortenTableName(base, sanitizeTableName(string(t)), suffix, maxTableNameLength)
 }
 
-func shortenTableName(base, name, suffix string) string {
-	if len(base)+len(name)+len(suffix) < maxTableNameLength {
+func shortenTableName(base, name, suffix string, limit int) string {
+	if len(base)+len(name)+len(suffix) < limit {
 		return base + name + suffix
 	}
 	hash := murmurHex(name + suffix)[:16]
 	// Clouddriver keeps available+1 characters, so a shortened name is exactly as long as the limit.
-	available := maxTableNameLength - len(base) - len(suffix) - len(hash) - 1
+	available := limit - len(base) - len(suffix) - len(hash) - 1
 	if available >= 0 {
 		return base + truncate(name, available+1) + hash + suffix
 	}
@@ -112,6 +122,14 @@ func sanitizeTableName(s string) string {
 		}
 		return '_'
 	}, s)
+}
+
+// fitAgentName returns a caching agent name as Clouddriver stores it.
+func (d Dialect) fitAgentName(agent string) string {
+	if d == PostgreSQL {
+		return agent
+	}
+	return shortenAgentName(agent)
 }
 
 // shortenAgentName mirrors SqlNames.checkAgentName. It truncates a long name, always keeping the part before the first

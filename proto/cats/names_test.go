@@ -16,7 +16,7 @@ func TestTableName_ShortenedLikeClouddriver(t *testing.T) {
 		{"cats_v1_", ten, strings.Repeat("suffix", 10),
 			"cats_v1_abcdefghijabcdefghijabcdefghijabcdefghijfe546a736182e553"},
 	} {
-		if got := shortenTableName(c.base, c.name, c.suffix); got != c.want {
+		if got := shortenTableName(c.base, c.name, c.suffix, maxTableNameLength); got != c.want {
 			t.Errorf("shortenTable(%q, %q, %q) = %q, want %q", c.base, c.name, c.suffix, got, c.want)
 		}
 	}

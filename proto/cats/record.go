@@ -19,7 +19,7 @@ type record struct {
 	exists            bool   // the object exists, or the application or cluster has members
 	hasRow            bool   // the record has a row in the database
 	inFoldIndex       bool   // the record is in caseFoldedTables.byFoldedPath
-	idTooLong         bool   // the ID exceeds MaximumIDLength
+	idTooLong         bool   // the ID exceeds the dialect's limit
 }
 
 // optionalRecordFields holds the fields that few records need.
@@ -104,7 +104,7 @@ func shouldLink(x, y *record) bool {
 			want = want || e.canProduceLinks()
 		}
 	}
-	return want && len(y.table.typ) <= MaximumTypeLength
+	return want && y.table.dialect.CanLinkTo(y.table.typ)
 }
 
 func (r *record) addEdge(to *record, kind edgeKind) *edge {
@@ -141,6 +141,7 @@ func (r *record) removeEdge(e *edge) {
 // table holds the records of one type.
 type table struct {
 	typ               Type
+	dialect           Dialect
 	cachedByCoreAgent bool // cached by Clouddriver's core agent rather than its custom resource agent
 	foldedTables      *caseFoldedTables
 	records           map[string]*record // by path
