@@ -34,6 +34,7 @@ linters:
           deny:
             - {pkg: database/sql, desc: "agents never access a database"}
             - {pkg: github.com/go-sql-driver/mysql, desc: "agents never access a database"}
+            - {pkg: github.com/jackc/pgx, desc: "agents never access a database"}
             - {pkg: github.com/fairlead/fairlead/bridge, desc: "agent and bridge share only proto and internal"}
             - {pkg: cel.dev, desc: "only the bridge evaluates health rules"}
         bridge:

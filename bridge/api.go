@@ -231,8 +231,8 @@ func (b *Bridge) newMigrationService() *migration.Service {
 		ListClouddriverAccounts: b.accountScanner.ListAccounts,
 		IsPluginActive:          b.pluginCallTracker.IsPluginConnected,
 		RestoreKubeconfig:       b.accountScanner.RestoreIfReferenced,
-		ClustersTable:           cats.TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
-		ApplicationsTable:       cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
+		ClustersTable:           b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
+		ApplicationsTable:       b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:                     b.log,
 	})
 }

@@ -29,6 +29,7 @@ import (
 	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -206,10 +207,10 @@ func checkUnknownAgentIsRejected(t *testing.T, b *bridgetest.Bridge) {
 
 func testDatabaseOutage(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
-	d.Exec(t, "DROP TABLE cats_v1_rel_template")
+	d.Exec(t, "RENAME TABLE cats_v1_rel_template TO away")
 	signalDatabase := func(signal syscall.Signal) {
 		t.Helper()
-		if err := syscall.Kill(server.PID, signal); err != nil {
+		if err := testenv.SignalDatabase(server.PID, signal); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -233,7 +234,7 @@ func testDatabaseOutage(t *testing.T, server *storetest.Server) {
 		_, body := b.Get("/healthz")
 		return strings.Contains(body, "cats_v1 template tables")
 	})
-	d.Exec(t, `CREATE TABLE cats_v1_rel_template LIKE clouddriver.cats_v1_rel_template`)
+	d.Exec(t, "RENAME TABLE away TO cats_v1_rel_template")
 	b.WaitFor("the bridge is healthy", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 
 	signalDatabase(syscall.SIGSTOP)

@@ -10,6 +10,7 @@ func (b *Bridge) newInventoryIndex() *inventory.Index {
 		Cache:          b.store,
 		TableNamespace: b.cfg.Cache.TableNamespace,
 		Writer:         b.cache,
+		Dialect:        b.store.Dialect(),
 		Log:            b.log,
 	})
 }
@@ -19,6 +20,7 @@ func (b *Bridge) newViewsAPI() *viewsapi.ApplicationsHandler {
 	return &viewsapi.ApplicationsHandler{
 		Cache:          b.store,
 		TableNamespace: b.cfg.Cache.TableNamespace,
+		Dialect:        b.store.Dialect(),
 		Index:          b.inventoryIndex,
 		Staleness:      viewsapi.StalenessFromRegistry(b.accountRegistry),
 		Policy:         b.policies.Health,

@@ -24,7 +24,7 @@ func recordInstall(t *testing.T, folder string) {
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err) // Never overwrite the recording of a release.
 	}
-	d := storetest.Start(t).NewDatabase(t)
+	d := storetest.StartMySQL(t).NewDatabase(t)
 	c := bridgetest.NewConfig(t, d.DSN)
 	b := bridgetest.Run(t, c)
 	b.WaitForReady()

@@ -46,7 +46,7 @@ func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
 }
 
 func verifyInstall(t *testing.T, install string) {
-	d := storetest.Start(t).NewDatabase(t)
+	d := storetest.StartMySQL(t).NewDatabase(t)
 	loadDump(t, d, filepath.Join(install, "dump.sql"))
 	c := bridgetest.NewConfig(t, pinClock(t, d.DSN, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))

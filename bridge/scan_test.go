@@ -33,7 +33,9 @@ func newAccountStorage(t *testing.T, d *storetest.DB) *accountStorage {
 
 // put stores an account with the given modification time.
 func (s *accountStorage) put(name, definition string, modifiedAt int) {
-	s.d.Exec(s.t, `REPLACE INTO accounts VALUES (?, 'kubernetes', ?, 1, ?, 'x')`, name, definition, modifiedAt)
+	s.d.Exec(s.t, s.d.Pick("REPLACE", "INSERT")+` INTO accounts VALUES (?, 'kubernetes', ?, 1, ?, 'x')`+s.d.Pick("",
+		` ON CONFLICT (id) DO UPDATE SET body = excluded.body, last_modified_at = excluded.last_modified_at`),
+		name, definition, modifiedAt)
 	s.d.Exec(s.t, `INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT ?, 'kubernetes', ?, ?, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, definition, modifiedAt, name)
 }
 

@@ -103,7 +103,7 @@ func TestHighAvailability_SplitServices(t *testing.T) {
 	t.Run("agents connect to -rw, and the other bridges relay to it",
 		func(t *testing.T) { checkAgentSessions(t, pods, agents) })
 	t.Run("-caching deletes only orphaned rows", func(t *testing.T) { x.testCacheCleanup(t, ro) })
-	t.Run("on PostgreSQL the plugin does nothing", func(t *testing.T) { x.testPostgreSQL(t, 2) })
+	t.Run("on an unsupported database the plugin does nothing", func(t *testing.T) { x.testUnsupportedDatabase(t, 2) })
 }
 
 // highlyAvailablePods returns a pod for each of haServices, and the pod that the Service for agents selects.
@@ -231,11 +231,11 @@ func (x *fixture) testCacheCleanup(t *testing.T, views *testenv.REST) {
 	}
 }
 
-// testPostgreSQL starts a Clouddriver that is configured for PostgreSQL. This build has no PostgreSQL driver, so it
+// testUnsupportedDatabase starts a Clouddriver that is configured for SQL Server. It has no driver for that, so it
 // exits. Before any of Clouddriver is initialized, the plugin must log that it is disabled, and why.
-func (x *fixture) testPostgreSQL(t *testing.T, n int) {
+func (x *fixture) testUnsupportedDatabase(t *testing.T, n int) {
 	must.NoError(t, x.env.Stop(t.Context(), "clouddriver", n, false))
-	pool := map[string]any{"jdbcUrl": "jdbc:postgresql://127.0.0.1:1/clouddriver?password=hunter2"}
+	pool := map[string]any{"jdbcUrl": "jdbc:sqlserver://127.0.0.1:1/clouddriver?password=hunter2"}
 	x.reconfigure(t, n, map[string]any{"sql": map[string]any{"connectionPools": map[string]any{"default": pool,
 		"tasks": pool}, "migration": pool}})
 	log := x.followLog(t, n)
@@ -243,7 +243,7 @@ func (x *fixture) testPostgreSQL(t *testing.T, n int) {
 	done := make(chan error, 1)
 	go func() { done <- x.env.Start(ctx, "clouddriver", n) }()
 	disabledMessage := regexp.MustCompile(
-		`Fairlead is disabled: Clouddriver's database is not MySQL \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:postgresql:"\); .*\(https://\S+#mysql\)`)
+		`Fairlead is disabled: Clouddriver's database is not supported \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:sqlserver:"\); .*\(https://\S+#mysql\)`)
 	err := testenv.Wait(must.Context(t, 3*time.Minute), func(context.Context) error {
 		if !disabledMessage.MatchString(log()) {
 			return fmt.Errorf("the plugin does not refuse:\n%s", tail(log()))

@@ -391,6 +391,11 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		}
 	case link.CacheBy:
 		if a := s.lookupAccount(act.Account); a != nil {
+			if act.Policy.GetPostgresql() {
+				s.mu.Lock()
+				a.Inventory.SetDialect(cats.PostgreSQL)
+				s.mu.Unlock()
+			}
 			a.Cluster.SetCachePolicy(act.Policy)
 		}
 	case link.Configure:

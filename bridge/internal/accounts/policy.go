@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -49,4 +50,14 @@ func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {
 		}
 	}
 	return d
+}
+
+// withDialect returns the cache policy that agents receive. It tells them which IDs the database can store.
+func (r *Registry) withDialect(policy *linkv1.CachePolicy) *linkv1.CachePolicy {
+	if r.opts.Store == nil || r.opts.Store.Dialect() != cats.PostgreSQL {
+		return policy
+	}
+	result := &linkv1.CachePolicy{Postgresql: true}
+	proto.Merge(result, policy)
+	return result
 }

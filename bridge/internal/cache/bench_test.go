@@ -2,7 +2,6 @@ package cache_test
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"maps"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
@@ -61,7 +61,8 @@ func BenchmarkCommit(b *testing.B) {
 			})
 			b.Run(fmt.Sprintf("%s/raw=%d", kind, workers), func(b *testing.B) {
 				fx := newFixture(b, server.NewDatabase(b), cache.Options{})
-				if err := fx.store.EnsureTables(b.Context(), "cats_v1_pod", "cats_v1_replicaSet_rel"); err != nil {
+				if err := fx.store.EnsureTables(b.Context(), "cats_v1_pod",
+					fx.Dialect().TableName("", "replicaSet", true)); err != nil {
 					b.Fatal(err)
 				}
 				n := max(b.N/benchAccounts, 1)
@@ -78,12 +79,12 @@ func BenchmarkCommit(b *testing.B) {
 func measure(b *testing.B, server *storetest.Server, rows int, f func()) {
 	b.ReportAllocs()
 	b.ResetTimer()
-	bridgeCPU, serverCPU := cpuTime(b, "self"), cpuTime(b, strconv.Itoa(server.PID))
+	bridgeCPU, serverCPU := cpuTime(b, "self"), testenv.DatabaseCPUTime(server.PID)
 	f()
 	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
 	// CPU time does not depend on other load on the machine.
 	b.ReportMetric(float64((cpuTime(b, "self")-bridgeCPU).Microseconds())/float64(rows), "bridge-µs/row")
-	b.ReportMetric(float64((cpuTime(b, strconv.Itoa(server.PID))-serverCPU).Microseconds())/float64(rows),
+	b.ReportMetric(float64((testenv.DatabaseCPUTime(server.PID)-serverCPU).Microseconds())/float64(rows),
 		"server-µs/row")
 }
 
@@ -118,7 +119,8 @@ func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, conn
 	var wg sync.WaitGroup
 	for part := range slices.Chunk(accounts, (len(accounts)+connections-1)/connections) {
 		wg.Go(func() {
-			db, err := sql.Open("mysql", b.DSN+"&interpolateParams=true")
+			db, err := testenv.OpenDatabase(b.DSN +
+				b.Pick("&interpolateParams=true", "&default_query_exec_mode=cache_statement"))
 			if err != nil {
 				t.Error(err)
 				return
@@ -140,19 +142,21 @@ func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, conn
 						"pod:"+account+"/KubernetesCoreCachingAgent[1/1]", "pod", 1)
 				}
 			}
-			upsert := func(into, tuple, update string, args []any) {
+			upsert := func(into, tuple, key, update string, args []any) {
+				update = b.Pick(" ON DUPLICATE KEY UPDATE "+update, " ON CONFLICT ("+key+") DO UPDATE SET "+
+					strings.NewReplacer("VALUES(", "excluded.", ")", "").Replace(update))
 				for chunk := range slices.Chunk(args, 200*strings.Count(tuple, "?")) {
 					n := len(chunk) / strings.Count(tuple, "?")
 					if _, err := db.ExecContext(context.Background(),
-						"INSERT INTO "+into+" VALUES "+strings.Repeat(","+tuple, n)[1:]+" ON DUPLICATE KEY UPDATE "+
-							update, chunk...); err != nil {
+						"INSERT INTO "+into+" VALUES "+strings.Repeat(","+tuple, n)[1:]+update, chunk...); err != nil {
 						t.Error(err)
 					}
 				}
 			}
-			upsert("cats_v1_pod (id, agent, body_hash, body, last_updated)", "(?,?,?,?,?)",
+			upsert("cats_v1_pod (id, agent, body_hash, body, last_updated)", "(?,?,?,?,?)", "id, agent",
 				"body_hash = VALUES(body_hash), body = VALUES(body), last_updated = VALUES(last_updated)", bodies)
 			upsert("cats_v1_replicaSet_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated)", "(?,?,?,?,?,?)",
+				"uuid",
 				"last_updated = VALUES(last_updated)", links)
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 // fakeSQLCache writes like Clouddriver's SqlCache does for an account of the built-in provider. Each statement is a
@@ -21,6 +22,7 @@ import (
 type fakeSQLCache struct {
 	t       *testing.T
 	db      *sql.DB
+	pick    func(mysql, postgres string) string
 	account string
 	random  *rand.Rand
 }
@@ -30,12 +32,13 @@ func newFakeSQLCache(t *testing.T, d *storetest.DB, account string, stream uint6
 	if d.IsMariaDB {
 		isolation = "tx_isolation"
 	}
-	db, err := sql.Open("mysql", d.DSN+"&"+isolation+"=%27READ-COMMITTED%27")
+	db, err := testenv.OpenDatabase(d.DSN + d.Pick("&"+isolation+"=%27READ-COMMITTED%27", ""))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	return &fakeSQLCache{t: t, db: db, account: account, random: rand.New(rand.NewPCG(seed.Get(t), stream))}
+	return &fakeSQLCache{t: t, db: db, pick: d.Pick, account: account,
+		random: rand.New(rand.NewPCG(seed.Get(t), stream))}
 }
 
 func (s *fakeSQLCache) exec(query string, args ...any) {
@@ -54,7 +57,8 @@ func (s *fakeSQLCache) putRows(typ string, keys []*linkv1.Key, state string) {
 	}
 	s.exec(`INSERT INTO cats_v1_`+typ+` (id, agent, application, body_hash, body, last_updated) VALUES `+
 		strings.Repeat(",(?,?,NULL,?,?,?)", len(keys))[1:]+
-		` ON DUPLICATE KEY UPDATE application = VALUES(application), body_hash = VALUES(body_hash), body = VALUES(body), last_updated = VALUES(last_updated)`, args...)
+		s.pick(` ON DUPLICATE KEY UPDATE application = VALUES(application), body_hash = VALUES(body_hash), body = VALUES(body), last_updated = VALUES(last_updated)`,
+			` ON CONFLICT (id, agent) DO UPDATE SET application = excluded.application, body_hash = excluded.body_hash, body = excluded.body, last_updated = excluded.last_updated`), args...)
 }
 
 // evictRows mimics SqlCache.evictAll, which ignores the agent of a row.
@@ -75,7 +79,8 @@ func (s *fakeSQLCache) putLinks(uuids []string) {
 	}
 	s.exec(`INSERT INTO cats_v1_applications_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES `+
 		strings.Repeat(",(?,?,?,?,'pod',1)", len(uuids))[1:]+
-		` ON DUPLICATE KEY UPDATE last_updated = VALUES(last_updated)`, args...)
+		s.pick(` ON DUPLICATE KEY UPDATE last_updated = VALUES(last_updated)`,
+			` ON CONFLICT (uuid) DO UPDATE SET last_updated = excluded.last_updated`), args...)
 }
 
 func (s *fakeSQLCache) deleteLinks(uuids []string) {

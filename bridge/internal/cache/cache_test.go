@@ -99,6 +99,9 @@ func (b *fixture) waitFor(description string, f func() bool) {
 func (b *fixture) awaitLockWait() {
 	b.t.Helper()
 	b.waitFor("the writer waits for a lock", func() bool {
+		if b.IsPostgres {
+			return b.CountRows(b.t, "pg_locks", "NOT granted") > 0
+		}
 		time.Sleep(150 * time.Millisecond) // The server refreshes this table only after 100 ms without a read.
 		return b.CountRows(b.t, "information_schema.innodb_trx", "trx_state = 'LOCK WAIT'") > 0
 	})
@@ -157,7 +160,9 @@ func renderBody(account string, k *linkv1.Key, extra string) []byte {
 }
 
 func rowID(account string, k *linkv1.Key) string {
-	id, err := cats.Key{Type: cats.Type(k.GetType()), Scope: k.GetScope(), Name: k.GetName()}.ID(account)
+	// The dialects have the same IDs, and PostgreSQL allows longer ones.
+	id, err := cats.PostgreSQL.ID(cats.Key{Type: cats.Type(k.GetType()), Scope: k.GetScope(), Name: k.GetName()},
+		account)
 	if err != nil {
 		panic(err)
 	}
@@ -228,7 +233,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 
 // Azure's servers use this setting: table names are case-insensitive, and are listed in lowercase.
 func TestWriter_SupportsLowercaseTableNames(t *testing.T) {
-	server := storetest.Start(t, "--lower-case-table-names=1")
+	server := storetest.StartMySQL(t, "--lower-case-table-names=1")
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": testStoredGroups,
 		"removal": testRemove, "leftovers": testSweepLeftovers} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
@@ -245,11 +250,11 @@ func testRowAndLinkFormat(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		putRowChange("prod", cron, "1"), putRowChange("prod", app, ""),
 		putLinkChange(replicaSet, podKey("p")), putLinkChange(app, replicaSet))
 	for query, want := range map[string]string{
-		`SELECT CONCAT_WS(' ', id, agent, COALESCE(application, 'NULL'), body_hash = SHA2(body, 256), ABS(last_updated - UNIX_TIMESTAMP() * 1000) < 60000) FROM cats_v1_pod`: "kubernetes.v2:infrastructure:pod:prod:web:p prod/KubernetesCoreCachingAgent[1/1] NULL 1 1",
-		`SELECT CONCAT_WS(' ', id, agent) FROM cats_v1_CronTab_stable_example_com`:                                                                                           "kubernetes.v2:infrastructure:CronTab.stable.example.com:prod:web:c prod/CustomKubernetes(CronTab.stable.example.com)[1/1]",
-		`SELECT CONCAT_WS(' ', id, agent) FROM cats_v1_applications`:                                                                                                         "kubernetes.v2:logical:applications:web prod/KubernetesCoreCachingAgent[1/1]",
-		`SELECT CONCAT_WS(' ', LENGTH(uuid), id, rel_id, rel_agent, rel_type) FROM cats_v1_replicaSet_rel`:                                                                   "26 kubernetes.v2:infrastructure:replicaSet:prod:web:r kubernetes.v2:infrastructure:pod:prod:web:p pod:prod/KubernetesCoreCachingAgent[1/1] pod",
-		`SELECT CONCAT_WS(' ', id, rel_type) FROM cats_v1_applications_rel`:                                                                                                  "kubernetes.v2:logical:applications:web replicaSet",
+		`SELECT CONCAT_WS(' ', id, agent, COALESCE(application, 'NULL')) FROM cats_v1_pod WHERE body_hash = SHA2(body, 256) AND ABS(last_updated - UNIX_TIMESTAMP() * 1000) < 60000`: "kubernetes.v2:infrastructure:pod:prod:web:p prod/KubernetesCoreCachingAgent[1/1] NULL",
+		`SELECT CONCAT_WS(' ', id, agent) FROM cats_v1_CronTab_stable_example_com`:                                                                                                   "kubernetes.v2:infrastructure:CronTab.stable.example.com:prod:web:c prod/CustomKubernetes(CronTab.stable.example.com)[1/1]",
+		`SELECT CONCAT_WS(' ', id, agent) FROM cats_v1_applications`:                                                                                                                 "kubernetes.v2:logical:applications:web prod/KubernetesCoreCachingAgent[1/1]",
+		`SELECT CONCAT_WS(' ', LENGTH(uuid), id, rel_id, rel_agent, rel_type) FROM cats_v1_replicaSet_rel`:                                                                           "26 kubernetes.v2:infrastructure:replicaSet:prod:web:r kubernetes.v2:infrastructure:pod:prod:web:p pod:prod/KubernetesCoreCachingAgent[1/1] pod",
+		`SELECT CONCAT_WS(' ', id, rel_type) FROM cats_v1_applications_rel`:                                                                                                          "kubernetes.v2:logical:applications:web replicaSet",
 	} {
 		if got := b.QueryStrings(t, query); len(got) != 1 || got[0] != want {
 			t.Errorf("%s:\n got %q\nwant %q", query, got, want)

@@ -22,24 +22,28 @@ func testFailoverErrors(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "0"))
 	b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), "0"))
 	b.Exec(t, "CREATE TABLE trouble (n INT)")
-	for _, number := range []int{1205, 1213, 1290, 1792, 1836, 1040, 1047, 1053, 1203, 1317, 1927, 3101} {
-		b.Exec(t, fmt.Sprintf(`CREATE TRIGGER says BEFORE INSERT ON cats_v1_pod FOR EACH ROW
- IF EXISTS (SELECT 1 FROM trouble) THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = %d, MESSAGE_TEXT = 'trouble'; END IF`, number))
+	for number := range strings.FieldsSeq(d.Pick("1205 1213 1290 1792 1836 1040 1047 1053 1203 1317 1927 3101",
+		"55P03 40P01 40001 25006 53300 57014 57P01 57P03 08006 08P01")) {
+		b.Exec(t, fmt.Sprintf(d.Pick(`CREATE TRIGGER says BEFORE INSERT ON cats_v1_pod FOR EACH ROW
+ IF EXISTS (SELECT 1 FROM trouble) THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = %s, MESSAGE_TEXT = 'trouble'; END IF`,
+			`CREATE FUNCTION says() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+ IF EXISTS (SELECT 1 FROM trouble) THEN RAISE 'trouble' USING ERRCODE = '%s'; END IF; RETURN NEW; END $$;
+ CREATE TRIGGER says BEFORE INSERT ON cats_v1_pod FOR EACH ROW EXECUTE FUNCTION says()`), number))
 		b.Exec(t, "INSERT INTO trouble VALUES (1)")
 		retries := func() float64 { return metricValue(t, metrics, "fairlead_bridge_cache_retries_total", "") }
 		before := retries()
-		done := b.submit("a", epoch, putRowChange("a", podKey("p"), fmt.Sprint(number)))
+		done := b.submit("a", epoch, putRowChange("a", podKey("p"), number))
 		b.waitFor("the write is retried", func() bool { return retries() >= before+2 })
 		// Other accounts are not blocked in the meantime.
-		b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), fmt.Sprint(number)))
+		b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), number))
 		b.Exec(t, "DELETE FROM trouble")
 		if r := b.await(done); r.Err != nil || len(r.Rejections) > 0 {
-			t.Errorf("error %d: the write ended with %v, rejected %v", number, r.Err, r.Rejections)
+			t.Errorf("error %s: the write ended with %v, rejected %v", number, r.Err, r.Rejections)
 		}
-		if n := b.CountRows(t, "cats_v1_pod", "body LIKE ?", fmt.Sprintf(`%%"%d"%%`, number)); n != 1 {
-			t.Errorf("error %d: the row was not written", number)
+		if n := b.CountRows(t, "cats_v1_pod", "body LIKE ?", fmt.Sprintf(`%%"%s"%%`, number)); n != 1 {
+			t.Errorf("error %s: the row was not written", number)
 		}
-		b.Exec(t, "DROP TRIGGER says")
+		b.Exec(t, d.Pick("DROP TRIGGER says", "DROP FUNCTION says CASCADE"))
 	}
 	if n := metricValue(t, metrics, "fairlead_bridge_cache_failed_total", ""); n != 0 {
 		t.Errorf("%g writes failed", n)
@@ -62,11 +66,12 @@ func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		})
 	}
 	connections := func() []string {
-		return d.QueryStrings(t, "SELECT id FROM information_schema.processlist WHERE user = ? AND db = ?", d.Name, d.Name)
+		return d.QueryStrings(t, d.Pick("SELECT id FROM information_schema.processlist WHERE user = ? AND db = ?",
+			"SELECT pid FROM pg_stat_activity WHERE usename = ? AND datname = ?"), d.Name, d.Name)
 	}
 	before := connections()
-	d.Exec(t, "SET GLOBAL read_only = 1")
-	makeWritable := func() { d.Exec(t, "SET GLOBAL read_only = 0") }
+	d.SetReadOnly(t, true)
+	makeWritable := func() { d.SetReadOnly(t, false) }
 	defer makeWritable()
 	done := b.submit("a", epoch, putRowChange("a", podKey("p"), "1"))
 	b.waitFor("the write is retried", func() bool {

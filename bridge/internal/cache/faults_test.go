@@ -97,10 +97,12 @@ func testKilledConnections(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	killed, random := 0, seed.Rand(t)
 	writeUnderDisruption(t, b, 6, 60, func(ctx context.Context) {
 		for ctx.Err() == nil {
-			ids := b.QueryStrings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`, b.Name)
+			ids := b.QueryStrings(t, d.Pick(`SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`,
+				`SELECT pid FROM pg_stat_activity WHERE datname = ? AND pid <> pg_backend_pid() ORDER BY pid`), b.Name)
 			random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 			for _, id := range ids[:min(2, len(ids))] {
-				if _, err := b.SQL.ExecContext(t.Context(), "KILL "+id); err == nil {
+				if _, err := b.SQL.ExecContext(t.Context(), d.Pick("KILL "+id,
+					"SELECT pg_terminate_backend("+id+")")); err == nil {
 					killed++
 				}
 			}
@@ -115,6 +117,9 @@ func testKilledConnections(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 func testDeadlockRetry(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
+	if d.IsPostgres { // The server checks only once, and by then the test must have closed the cycle.
+		d.Exec(t, "ALTER DATABASE "+d.Name+" SET deadlock_timeout = '3s'")
+	}
 	b := newFixture(t, d, cache.Options{WorkerCount: 1, Metrics: metrics})
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, putRowChange("a", podKey("x"), "0"), putRowChange("a", podKey("y"), "0"))
@@ -129,6 +134,11 @@ func testDeadlockRetry(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		touch := func(name string) {
 			if _, err := tx.ExecContext(t.Context(), `UPDATE cats_v1_pod SET application = ? WHERE id = ?`,
 				fmt.Sprint(n), rowID("a", podKey(name))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if d.IsPostgres { // PostgreSQL rolls back the transaction that checks for a deadlock first.
+			if _, err := tx.ExecContext(t.Context(), "SET LOCAL deadlock_timeout = '1min'"); err != nil {
 				t.Fatal(err)
 			}
 		}

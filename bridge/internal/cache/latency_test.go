@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
@@ -88,16 +87,9 @@ func (d *latencyProxy) forward(to, from net.Conn) {
 // transactions lock its fence.
 func testHighLatency(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
-	cfg, err := mysql.ParseDSN(d.DSN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := newLatencyProxy(t, cfg.Addr)
-	cfg.Addr = proxy.listener.Addr().String()
-	proxied := *d
-	proxied.DSN = cfg.FormatDSN()
+	proxy := newLatencyProxy(t, d.Address(t))
 	metrics := prometheus.NewRegistry()
-	b := newFixture(t, &proxied, cache.Options{Metrics: metrics})
+	b := newFixture(t, d.WithAddress(t, proxy.listener.Addr().String()), cache.Options{Metrics: metrics})
 	const accounts, writes = 20, 60
 	for i := range accounts {
 		account := fmt.Sprint("a", i)

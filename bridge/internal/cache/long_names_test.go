@@ -24,6 +24,9 @@ func testShortenedAgentNames(t *testing.T, _ *storetest.Server, d *storetest.DB)
 			putRowChange(name, replicaSet, "1"), putLinkChange(app, replicaSet), putLinkChange(replicaSet, app))
 		// Add the rows that Clouddriver wrote when it polled the account with the first of two cache threads.
 		polled := cats.PollingAgentNames(name, 2)[2]
+		if d.IsPostgres {
+			polled = name + "/KubernetesCoreCachingAgent[1/2]"
+		}
 		for table, key := range map[string]*linkv1.Key{"applications": app, "clusters": cluster} {
 			b.Exec(t, "INSERT INTO cats_v1_"+table+" (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '{}', 1)",
 				rowID(name, key), polled)

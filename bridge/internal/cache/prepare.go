@@ -89,7 +89,7 @@ func (w *Writer) newRowItem(account string, key cats.Key) (writeItem, error) {
 	if err := w.validateType(key.Type); err != nil {
 		return it, err
 	}
-	id, err := key.ID(account)
+	id, err := w.dialect.ID(key, account)
 	if err != nil {
 		return it, err
 	}
@@ -105,15 +105,15 @@ func (w *Writer) newLinkItem(account string, l *linkv1.Link) (writeItem, error) 
 			return it, err
 		}
 	}
-	if len(link.To.Type) > cats.MaximumTypeLength {
+	if !w.dialect.CanLinkTo(link.To.Type) {
 		return it, fmt.Errorf("cannot store links to type %s: the type name is longer than %d characters", link.To.Type,
 			cats.MaximumTypeLength)
 	}
-	from, err := link.From.ID(account)
+	from, err := w.dialect.ID(link.From, account)
 	if err != nil {
 		return it, err
 	}
-	to, err := link.To.ID(account)
+	to, err := w.dialect.ID(link.To, account)
 	if err != nil {
 		return it, err
 	}

@@ -161,7 +161,7 @@ func entryKeyFromRowID(account string, t cats.Type, id string) string {
 }
 
 // rowIDFromEntryKey is the inverse of entryKeyFromRowID.
-func rowIDFromEntryKey(account string, t cats.Type, entry string) (string, error) {
+func (w *Writer) rowIDFromEntryKey(account string, t cats.Type, entry string) (string, error) {
 	if id, foreign := strings.CutPrefix(entry, foreignIDPrefix); foreign {
 		return id, nil
 	}
@@ -169,7 +169,7 @@ func rowIDFromEntryKey(account string, t cats.Type, entry string) (string, error
 	if err != nil {
 		return "", err
 	}
-	return key.ID(account)
+	return w.dialect.ID(key, account)
 }
 
 // waitForWrites waits until the writes that the account has submitted so far have finished.
@@ -221,8 +221,8 @@ func (w *Writer) findAccountTables(ctx context.Context, account string) (map[sto
 			_, key, err := cats.ParseID(id)
 			// Skip tables of another table namespace or provider. The comparison ignores case, because a server may
 			// list tables in lowercase (lower_case_table_names).
-			if err != nil || !strings.EqualFold(cats.TableName(w.opts.TableNamespace, key.Type, probe.RelType != ""),
-				probe.Table) {
+			if err != nil || !strings.EqualFold(probe.Table,
+				w.dialect.TableName(w.opts.TableNamespace, key.Type, probe.RelType != "")) {
 				continue
 			}
 			tables[probe] = key.Type

@@ -21,7 +21,7 @@ func (w *Writer) ReadRows(ctx context.Context, accounts []string, key cats.Key,
 	var rows []store.Row
 	accountByID := map[string]string{}
 	for _, account := range accounts {
-		if id, err := key.ID(account); err == nil { // A resource whose ID is too long has no row.
+		if id, err := w.dialect.ID(key, account); err == nil { // A resource whose ID is too long has no row.
 			rows, accountByID[id] = append(rows, store.Row{ID: id, CachingAgent: w.agentName(account, key.Type)}),
 				account
 		}

@@ -22,7 +22,10 @@ func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		return putBodyChange(podKey("p"), strings.Replace(good, from, to, 1))
 	}
-	long := strings.Repeat("n", 340)
+	long, longKind, longKindReason := strings.Repeat("n", 340), strings.Repeat("K", 65), "longer than 64"
+	if d.IsPostgres {
+		long, longKind, longKindReason = strings.Repeat("n", 1100), strings.Repeat("K", 254), "is not a valid kind"
+	}
 	for _, c := range []struct {
 		change *linkv1.Change
 		reason string
@@ -68,7 +71,7 @@ func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		{putBodyChange(newKey("pod; DROP", "web", "p"), good), "is not a valid kind"},
 		{deleteRowChange(podKey(long)), "too long"},
 		{putLinkChange(podKey("p"), podKey(long)), "too long"},
-		{putLinkChange(podKey("p"), newKey(strings.Repeat("K", 65), "", "x")), "longer than 64"},
+		{putLinkChange(podKey("p"), newKey(longKind, "", "x")), longKindReason},
 		{&linkv1.Change{}, "not supported by this bridge"},
 	} {
 		r := b.write("a", epoch, putRowChange("a", podKey("good"), "1"), c.change)
@@ -101,6 +104,15 @@ func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB)
 	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
 	app := func(name string) *linkv1.Key { return newKey("applications", "", name) }
+	if d.IsPostgres { // It compares exactly, and has longer keys.
+		b.mustWrite("a", epoch, putRowChange("a", app("web"), ""), putRowChange("a", app("Web"), ""),
+			putRowChange("a", app("wéb"), ""), putRowChange("a", app(strings.Repeat("w", 1000)), ""))
+		b.mustWrite("a", epoch, deleteRowChange(app("WEB")))
+		if n := b.CountRows(t, "cats_v1_applications", "TRUE"); n != 4 {
+			t.Errorf("stored %d applications, want 4", n)
+		}
+		return
+	}
 	// Within one write, the first name in byte order is stored and the others are rejected.
 	r := b.write("a", epoch, putRowChange("a", app("web"), ""), putRowChange("a", app("Web"), ""),
 		putRowChange("a", app("wéb"), ""), putRowChange("a", app("else"), ""))

@@ -41,7 +41,7 @@ func (w *Writer) newSweepItem(account string, g *linkv1.Group, key string) (writ
 		it.link = &store.Link{UUID: key}
 		return it, nil
 	}
-	id, err := rowIDFromEntryKey(account, t, key)
+	id, err := w.rowIDFromEntryKey(account, t, key)
 	it.row = store.Row{ID: id, CachingAgent: w.agentName(account, t)}
 	return it, err
 }

@@ -61,6 +61,7 @@ type Options struct {
 // running.
 type Writer struct {
 	opts          Options
+	dialect       cats.Dialect
 	queue         *writeQueue
 	digestBatcher *digestBatcher
 	// entryReadSlots is a semaphore that limits concurrent reads of whole row groups.
@@ -112,6 +113,9 @@ func New(opts Options) *Writer {
 			policyFor:       opts.PolicyForAccount,
 			accounts:        map[string]*accountUsage{},
 		},
+	}
+	if opts.Store != nil {
+		w.dialect = opts.Store.Dialect()
 	}
 	// Start with an empty token bucket, because all row groups are compared at the same time when a bridge starts.
 	w.verifyLimiter = rate.NewLimiter(rate.Limit(opts.VerifyEntriesPerSecond),
@@ -204,16 +208,21 @@ func (w *Writer) CommittedTotals() (rows, links uint64) {
 
 // agentName returns the value of the agent column for the account's rows of a type.
 func (w *Writer) agentName(account string, t cats.Type) string {
-	return cats.AgentName(account, t, w.customResources.contains(account, t))
+	return w.dialect.AgentName(account, t, w.customResources.contains(account, t))
 }
 
 // relAgentName returns the value of the rel_agent column for the account's links to a type.
 func (w *Writer) relAgentName(account string, to cats.Type) string {
-	return cats.RelAgentName(account, to, w.customResources.contains(account, to))
+	return w.dialect.RelAgentName(account, to, w.customResources.contains(account, to))
 }
 
-func (w *Writer) rowTable(t cats.Type) string  { return cats.TableName(w.opts.TableNamespace, t, false) }
-func (w *Writer) linkTable(t cats.Type) string { return cats.TableName(w.opts.TableNamespace, t, true) }
+func (w *Writer) rowTable(t cats.Type) string {
+	return w.dialect.TableName(w.opts.TableNamespace, t, false)
+}
+
+func (w *Writer) linkTable(t cats.Type) string {
+	return w.dialect.TableName(w.opts.TableNamespace, t, true)
+}
 
 // OldestWriteAge returns the age of the oldest unfinished write, or 0 if there is none.
 func (w *Writer) OldestWriteAge() time.Duration {

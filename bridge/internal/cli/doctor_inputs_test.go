@@ -18,7 +18,7 @@ import (
 )
 
 func TestDoctor_AcceptsSpinnakersFormats(t *testing.T) {
-	d := storetest.Start(t).NewDatabase(t)
+	d := storetest.StartMySQL(t).NewDatabase(t)
 	cfg, err := mysql.ParseDSN(limitedUserDSN(t, d, "ALL"))
 	must.NoError(t, err)
 	plain := fmt.Sprintf("%s:%s@tcp(%s)/%s", cfg.User, cfg.Passwd, cfg.Addr, cfg.DBName)

@@ -118,7 +118,7 @@ func profileFlags(t *testing.T, overrides string) string {
 }
 
 func TestDoctor_DiagnosesOffline(t *testing.T) {
-	server := storetest.Start(t)
+	server := storetest.StartMySQL(t)
 	var transcripts transcripts
 	for _, c := range []doctorCase{
 		{"unknown key", func(t *testing.T, d *storetest.DB) string {

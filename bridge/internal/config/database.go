@@ -74,14 +74,14 @@ func (c *Config) normalizeDSN() error {
 	}
 	if connection.HasSeveralHosts {
 		c.Notes = append(c.Notes, "database.dsn lists several hosts, but the bridge connects only to "+
-			connection.Config.Addr+"; use an address that follows the writer after a failover")
+			connection.Address+"; use an address that follows the writer after a failover")
 	}
 	if d.DSN = connection.DSN; d.CAFile != "" {
 		separator := "?"
 		if strings.Contains(d.DSN[strings.LastIndexByte(d.DSN, '/')+1:], "?") {
 			separator = "&"
 		}
-		d.DSN += separator + "caFile=" + url.QueryEscape(d.CAFile)
+		d.DSN += separator + "caFile=" + strings.ReplaceAll(url.QueryEscape(d.CAFile), "+", "%20")
 	}
 	return nil
 }

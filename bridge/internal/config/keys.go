@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/go-sql-driver/mysql"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 )
 
 // Key is one key of the configuration.
@@ -36,7 +36,7 @@ func (c *Config) Settings() []Setting {
 	for i := range keys {
 		value := reflect.ValueOf(keys[i].field(c)).Elem().Interface()
 		if keys[i].Path == "database.dsn" {
-			value = redactPassword(c.Database.DSN)
+			value = dsn.Redact(c.Database.DSN)
 		}
 		if d, ok := value.(time.Duration); ok {
 			value = d.String()
@@ -47,25 +47,7 @@ func (c *Config) Settings() []Setting {
 }
 
 // DSNPassword returns the password in a DSN, or "" if there is none.
-func DSNPassword(dsn string) string {
-	parsed, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		return ""
-	}
-	return parsed.Passwd
-}
-
-// redactPassword hides the password in a DSN, regardless of the characters that it contains.
-func redactPassword(dsn string) string {
-	parsed, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		return "(unreadable)"
-	}
-	if parsed.Passwd != "" {
-		parsed.Passwd = "«hidden»"
-	}
-	return parsed.FormatDSN()
-}
+func DSNPassword(text string) string { return dsn.Password(text) }
 
 // Keys lists every key in the order in which they are documented.
 func Keys() []Key { return append([]Key(nil), keys...) }
@@ -77,7 +59,8 @@ var keys = []Key{
 		"Create the file with `fairlead-bridge key create FILE`.",
 		func(c *Config) any { return &c.KeyFile }},
 	{"database.dsn", "",
-		"Required. Clouddriver's database, as a [JDBC URL](install.md#mysql) or in go-sql-driver/mysql format: " +
+		"Required. Clouddriver's database, as a JDBC URL for [MySQL](install.md#mysql) or " +
+			"[PostgreSQL](install.md#postgresql), as a `postgres://` URL, or in go-sql-driver/mysql format: " +
 			"`clouddriver@tcp(mysql:3306)/clouddriver?tls=true`.",
 		func(c *Config) any { return &c.Database.DSN }},
 	{"database.user", "", "Database user. Overrides the user in `database.dsn`.",

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,12 +48,15 @@ func databaseChecks() []check {
 				if len(env.dbInfo.Denied) == 0 {
 					return nil
 				}
+				text := fmt.Sprintf("the user in database.dsn is missing privileges on %s: ", env.DatabaseAddress)
+				if env.dbInfo.PostgreSQL {
+					return errorFinding(text+strings.Join(env.dbInfo.Denied, ", "), store.PostgresPrivilegeFix)
+				}
 				extraFix := ""
 				if slices.Contains(env.dbInfo.Denied, "DROP") {
 					extraFix = "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
 				}
-				return errorFinding(fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", env.DatabaseAddress,
-					joinNames(env.dbInfo.Denied)),
+				return errorFinding(text+joinNames(env.dbInfo.Denied),
 					fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>%s", joinNames(env.dbInfo.Denied),
 						extraFix))
 			}},
@@ -60,6 +64,10 @@ func databaseChecks() []check {
 			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Templates == nil {
 					return nil
+				}
+				if problem, fix, ok := store.SplitFix(env.dbInfo.Templates); ok {
+					return errorFinding(fmt.Sprintf("nothing can be cached in %s: %s", env.DatabaseAddress, problem),
+						fix)
 				}
 				return errorFinding(fmt.Sprintf(
 					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", env.DatabaseAddress,
@@ -89,7 +97,11 @@ func databaseChecks() []check {
 			return databaseSkipReason(env)
 		}, func(_ context.Context, env *checkInput) []Finding {
 			namespaces := env.dbInfo.Namespaces
-			if len(namespaces) == 0 || slices.Contains(namespaces, env.Config.Cache.TableNamespace) {
+			namespace := env.Config.Cache.TableNamespace
+			if env.dbInfo.PostgreSQL {
+				namespace = strings.ToLower(namespace)
+			}
+			if len(namespaces) == 0 || slices.Contains(namespaces, namespace) {
 				return nil
 			}
 			return errorFinding(fmt.Sprintf(
@@ -155,11 +167,14 @@ func describeCredentialSettings(env *checkInput) string {
 }
 
 func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
+	if problem, fix, ok := store.SplitFix(env.dbErr); ok {
+		return errorFinding(fmt.Sprintf("the bridge cannot use the database %s: %s", env.DatabaseAddress, problem), fix)
+	}
 	var untrusted *tls.CertificateVerificationError
 	switch err := env.dbErr; {
 	case err == nil:
 		return nil
-	case errors.As(err, &untrusted):
+	case errors.As(err, &untrusted), errors.As(err, &x509.UnknownAuthorityError{}):
 		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
 			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
 	case store.IsAccessDenied(err):
@@ -191,9 +206,13 @@ func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 	if *env.CacheLag <= MaxCacheLag {
 		return nil
 	}
+	activity := "SHOW FULL PROCESSLIST"
+	if env.dbInfo.PostgreSQL {
+		activity = "pg_stat_activity"
+	}
 	return errorFinding(fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
 		env.CacheLag.Round(time.Second)),
-		"check for locks or long transactions (SHOW FULL PROCESSLIST), and check the database's disk; "+
+		"check for locks or long transactions ("+activity+"), and check the database's disk; "+
 			"see docs/runbooks/FairleadCacheBehind.md")
 }
 

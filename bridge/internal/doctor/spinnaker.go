@@ -190,8 +190,8 @@ func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
 	)
 }
 
-func checkSQLCache(_ context.Context, env *checkInput) (findings []Finding) {
-	p := env.mergedProfile()
+func checkSQLCache(_ context.Context, env *checkInput) []Finding {
+	p, findings := env.mergedProfile(), checkSameDatabase(env)
 	if !profile.IsTrue(p.get("sql.enabled")) || !profile.IsTrue(p.get("sql.cache.enabled")) {
 		findings = append(
 			findings,
@@ -309,13 +309,17 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 
 const accountStorageFix = "set account.storage.enabled and account.storage.kubernetes.enabled to true, or leave accounts.dynamic.scan.stored empty"
 
-// checkNameLengths checks that Clouddriver uses the name length limits that proto/cats assumes. These are the MySQL
+// checkNameLengths checks that Clouddriver uses the name length limits that proto/cats assumes. These are the
 // defaults in Clouddriver's SqlConstraints class, from 1.28 to 2026.3.
 func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 	p := env.mergedProfile()
+	database, table, id, agent := "MySQL", "64", "352", "127"
+	if env.usesPostgres() {
+		database, table, id, agent = "PostgreSQL", "63", "2147483647", "2147483647"
+	}
 	for _, limit := range []struct{ path, stock string }{
-		{"sql.constraints.maxTableNameLength", "64"}, {"sql.constraints.maxIdLength", "352"},
-		{"sql.constraints.maxAgentLength", "127"},
+		{"sql.constraints.maxTableNameLength", table}, {"sql.constraints.maxIdLength", id},
+		{"sql.constraints.maxAgentLength", agent},
 	} {
 		if value := p.get(limit.path); value != "" && value != limit.stock {
 			findings = append(
@@ -327,7 +331,7 @@ func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 						limit.path,
 						value,
 					),
-					"remove the setting; the default for MySQL is "+limit.stock,
+					"remove the setting; the default for "+database+" is "+limit.stock,
 				)...)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package dsn parses the address of Clouddriver's database. It accepts a go-sql-driver/mysql DSN or the JDBC URL from
-// Clouddriver's configuration, and returns a DSN that the driver understands.
+// Package dsn parses the address of Clouddriver's database. It accepts a go-sql-driver/mysql DSN, a postgres:// URL or
+// the JDBC URL from Clouddriver's configuration, and returns a DSN that the database's Go driver understands.
 //
 // Invariants:
 //   - The connection is never less secure than the input asks for. A TLS option that cannot be translated is an error.
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,7 +20,9 @@ import (
 )
 
 // Formats describes the accepted formats, for error messages.
-const Formats = "USER@tcp(HOST:3306)/DATABASE or jdbc:mysql://HOST:3306/DATABASE"
+const Formats = "USER@tcp(HOST:3306)/DATABASE, jdbc:mysql://HOST:3306/DATABASE or " + postgresFormat
+
+const postgresFormat = "jdbc:postgresql://HOST:5432/DATABASE"
 
 // ErrNoUser means that neither a JDBC URL nor Settings names the database user.
 var ErrNoUser = errors.New("the URL has no user")
@@ -37,14 +40,20 @@ type Settings struct {
 
 // Connection describes how to connect to the database.
 type Connection struct {
-	// DSN is in go-sql-driver/mysql format. It includes the password if the input does.
-	DSN string
-	// Config is the parsed form of DSN.
+	// DSN is in go-sql-driver/mysql format, or is a postgres:// URL. It includes the password if the input does.
+	DSN        string
+	IsPostgres bool
+	// These are the parts of DSN. Address is the first HOST:PORT, or the path of a socket unless IsTCP is true. Schema
+	// is PostgreSQL's search path, and is empty for the default.
+	User, Password, Address, Database, Schema string
+	IsTCP                                     bool
+	// Config is the parsed form of a DSN for MySQL, and nil for PostgreSQL.
 	Config *mysql.Config
 	// TrustStoreOption is the JDBC option that selects the trusted CAs, if the server's certificate must be verified
 	// and no CA file is configured. A bridge cannot read Java's trust stores, so the caller must ask for a CA file.
 	TrustStoreOption string
-	// HasSeveralHosts is true if the URL lists several hosts. DSN has only the first, which is usually the writer.
+	// HasSeveralHosts is true if the URL lists several hosts, and DSN has only the first, which is usually the writer.
+	// A DSN for PostgreSQL has all hosts.
 	HasSeveralHosts bool
 }
 
@@ -58,6 +67,9 @@ var (
 // Parse parses a DSN or a JDBC URL. A DSN can have JDBC options too. A DSN that needs no translation is returned as is.
 func Parse(text string, settings Settings) (*Connection, error) {
 	text = strings.TrimSpace(text)
+	if IsPostgres(text) {
+		return parsePostgresURL(text, settings)
+	}
 	var c *Connection
 	var err error
 	if urlPrefixPattern.MatchString(text) && !networkPattern.MatchString(text) {
@@ -73,7 +85,55 @@ func Parse(text string, settings Settings) (*Connection, error) {
 	case settings.HasCA && c.Config.TLSConfig != "" && c.Config.TLSConfig != tlsVerified:
 		return nil, fmt.Errorf("%w=%s", ErrCAConflict, c.Config.TLSConfig)
 	}
+	c.User, c.Password, c.Address, c.Database = c.Config.User, c.Config.Passwd, c.Config.Addr, c.Config.DBName
+	c.IsTCP = c.Config.Net == "tcp"
 	return c, nil
+}
+
+// DSNWithoutPassword returns DSN without the password.
+func (c *Connection) DSNWithoutPassword() string {
+	switch {
+	case c.Password == "":
+		return c.DSN
+	case c.IsPostgres:
+		return strings.Replace(c.DSN, url.UserPassword(c.User, c.Password).String()+"@",
+			url.User(c.User).String()+"@", 1)
+	}
+	cfg := c.Config.Clone()
+	cfg.Passwd = ""
+	return cfg.FormatDSN()
+}
+
+// Password returns the password in a DSN that Parse returned, or "" if there is none.
+func Password(text string) string {
+	if IsPostgres(text) {
+		if c, err := parsePostgresURL(text, Settings{}); err == nil {
+			return c.Password
+		}
+	} else if cfg, err := mysql.ParseDSN(text); err == nil {
+		return cfg.Passwd
+	}
+	return ""
+}
+
+// Redact hides the password in a DSN that Parse returned, regardless of the characters that it contains.
+func Redact(text string) string {
+	const hidden, unreadable = "«hidden»", "(unreadable)"
+	if IsPostgres(text) {
+		c, err := parsePostgresURL(text, Settings{})
+		if err != nil {
+			return unreadable
+		}
+		return strings.Replace(c.DSNWithoutPassword(), "@", ":"+hidden+"@", min(len(c.Password), 1))
+	}
+	cfg, err := mysql.ParseDSN(text)
+	if err != nil {
+		return unreadable
+	}
+	if cfg.Passwd != "" {
+		cfg.Passwd = hidden
+	}
+	return cfg.FormatDSN()
 }
 
 var (

@@ -95,7 +95,7 @@ func TestParse_CAFileEnablesVerification(t *testing.T) {
 func TestParse_RejectsWithCauseAndWithoutPassword(t *testing.T) {
 	const url, plain = "jdbc:mysql://u:s3cret@db/cd?", "u:s3cret@tcp(db)/cd?"
 	for text, want := range map[string]string{
-		"jdbc:postgresql://db/cd?password=s3cret":        `unsupported prefix "jdbc:postgresql:"`,
+		"jdbc:sqlserver://db/cd?password=s3cret":         `unsupported prefix "jdbc:sqlserver:"`,
 		"jdbc:mysql+srv://u:s3cret@db/cd":                "this form of URL is not supported",
 		"jdbc:mysql://db/cd?password=s3cret":             "the URL has no user",
 		"jdbc:mysql://u:s3cret@db":                       "no valid database name",

@@ -65,7 +65,8 @@ func isJDBCOption(name string) bool {
 
 func (o options) add(name, value string) error {
 	key := strings.ToLower(name)
-	if previous, ok := o[key]; ok && previous.value != value && isJDBCOption(name) {
+	if previous, ok := o[key]; ok && previous.value != value &&
+		(isJDBCOption(name) || slices.Contains(postgresOptions, key)) {
 		return fmt.Errorf("the option %s is set twice with different values; remove one of them", name)
 	}
 	o[key] = option{name, value}

@@ -38,11 +38,11 @@ func parseURL(text string, settings Settings) (*Connection, error) {
 	if scheme == nil {
 		prefix := urlPrefixPattern.FindString(text)
 		if lower := strings.ToLower(prefix); strings.Contains(lower, "mysql") || strings.Contains(lower, "mariadb") ||
-			strings.Contains(lower, "secretsmanager") {
+			strings.Contains(lower, "postgres") || strings.Contains(lower, "secretsmanager") {
 			return nil, errors.New("this form of URL is not supported; use the format " + Formats)
 		}
-		return nil, fmt.Errorf("unsupported prefix %q; the bridge supports only MySQL and MariaDB, in the format %s",
-			prefix, Formats)
+		return nil, fmt.Errorf("unsupported prefix %q; the bridge supports only MySQL, MariaDB and PostgreSQL, in the "+
+			"format %s", prefix, Formats)
 	}
 	d := connectorJ
 	if mariaDBSchemePattern.MatchString(scheme[0]) {
@@ -81,32 +81,43 @@ func parseURL(text string, settings Settings) (*Connection, error) {
 }
 
 // setHost sets the address and the credentials from text in the format [USER[:PASSWORD]@]HOST[:PORT].
-func setHost(cfg *mysql.Config, text string, unescape func(string) (string, error)) error {
-	if at := strings.LastIndexByte(text, '@'); at >= 0 {
-		user, password, _ := strings.Cut(text[:at], ":")
-		var userErr, passwordErr error
-		cfg.User, userErr = unescape(user)
-		cfg.Passwd, passwordErr = unescape(password)
-		if userErr != nil || passwordErr != nil {
-			return errInvalidEscape
-		}
-		text = text[at+1:]
+func setHost(cfg *mysql.Config, text string, unescape func(string) (string, error)) (err error) {
+	if cfg.User, cfg.Passwd, text, err = cutCredentials(text, unescape); err != nil {
+		return err
 	}
 	if strings.Contains(text, "(") {
 		return errors.New("hosts in the format (host=HOST) are not supported; use HOST:PORT, and move the host's " +
 			"options to the end of the URL")
 	}
+	cfg.Net = "tcp"
+	cfg.Addr, err = parseHost(text, defaultPort)
+	return err
+}
+
+// cutCredentials splits text in the format [USER[:PASSWORD]@]REST.
+func cutCredentials(text string, unescape func(string) (string, error)) (user, password, rest string, err error) {
+	at := strings.LastIndexByte(text, '@')
+	user, password, _ = strings.Cut(text[:max(at, 0)], ":")
+	user, userErr := unescape(user)
+	password, passwordErr := unescape(password)
+	if userErr != nil || passwordErr != nil {
+		return "", "", "", errInvalidEscape
+	}
+	return user, password, text[at+1:], nil
+}
+
+// parseHost validates text in the format HOST[:PORT], and returns HOST:PORT.
+func parseHost(text, defaultPort string) (string, error) {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = strings.Trim(text, "[]"), defaultPort
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil ||
 		!hostPattern.MatchString(host) && net.ParseIP(host) == nil {
-		return errors.New("the URL has no valid HOST:PORT; replace any placeholders, and percent-encode special " +
+		return "", errors.New("the URL has no valid HOST:PORT; replace any placeholders, and percent-encode special " +
 			"characters in a password")
 	}
-	cfg.Net, cfg.Addr = "tcp", net.JoinHostPort(host, port)
-	return nil
+	return net.JoinHostPort(host, port), nil
 }
 
 var errInvalidEscape = errors.New("the URL has an invalid percent-encoding; write a percent sign as %25")

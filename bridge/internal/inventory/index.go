@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 const (
@@ -48,6 +49,8 @@ type Options struct {
 	TableNamespace string
 	// Writer is the cache writer, to which the index yields.
 	Writer Writer
+	// Dialect is the kind of Clouddriver's database.
+	Dialect cats.Dialect
 	// MaxBytes limits the memory of the index. Zero selects the default.
 	MaxBytes int
 	Log      *slog.Logger

@@ -23,7 +23,7 @@ const (
 )
 
 func (x *Index) tableName(kind cats.Type) string {
-	return cats.TableName(x.opts.TableNamespace, kind, false)
+	return x.opts.Dialect.TableName(x.opts.TableNamespace, kind, false)
 }
 
 // listAccounts updates the list of accounts. It takes them from the tables instead of the registry, so that it includes

@@ -43,11 +43,14 @@ func cacheTypesAndAgents(a call.Account) (types, agents []string) {
 	// Always list the caching agent for undeclared custom kinds, because the account may start caching such a kind at
 	// any time.
 	addRowAgent := func(t cats.Type, custom bool) {
-		agent := cats.AgentName(a.Declaration.GetName(), t, custom)
-		agents = append(agents, agent)
-		// Clouddriver's cleanup drops everything up to the first colon, even if the colon is part of the account name.
-		if _, rest, found := strings.Cut(agent, ":"); found {
-			agents = append(agents, rest)
+		// The dialects differ only if the name is long.
+		for _, dialect := range []cats.Dialect{cats.MySQL, cats.PostgreSQL} {
+			agent := dialect.AgentName(a.Declaration.GetName(), t, custom)
+			agents = append(agents, agent)
+			// Clouddriver's cleanup drops everything up to the first colon, even if it is part of the account name.
+			if _, rest, found := strings.Cut(agent, ":"); found {
+				agents = append(agents, rest)
+			}
 		}
 	}
 	addRowAgent("Any.example.com", false)

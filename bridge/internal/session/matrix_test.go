@@ -181,7 +181,7 @@ var rejectionCases = []rejectionCase{
 			f.expectChangeRejected(t, &linkv1.Change{
 				Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: &linkv1.Key{Type: "Forged.example.com",
 					Scope: "n", Name: "x"}, To: &linkv1.Key{Type: "pod", Scope: "n", Name: "x"}}}})
-			if n := f.w.db.CountRows(t, "information_schema.tables", "table_name LIKE '%Forged%'"); n != 0 {
+			if n := f.w.db.CountRows(t, "information_schema.tables", "LOWER(table_name) LIKE '%forged%'"); n != 0 {
 				t.Errorf("%d tables of a forged kind", n)
 			}
 		}},

@@ -83,17 +83,19 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	m.waitForSync("at first")
 	old := d.QueryStrings(t, "SELECT CONCAT(epoch, ' ', holder) FROM fairlead_fence WHERE account = 'a'")[0]
 	dump := func(from, to string) {
-		d.Exec(t, "CREATE DATABASE IF NOT EXISTS "+to+" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
+		d.Exec(t, d.Pick("CREATE DATABASE IF NOT EXISTS "+to+" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci",
+			"CREATE SCHEMA IF NOT EXISTS "+to))
 		for _, table := range d.QueryStrings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = ?",
 			from) {
 			// The agent keeps writing, so the backup must replace rows that were written after the TRUNCATE.
-			d.Exec(t, fmt.Sprintf(
-				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s LIKE %[1]s.%[3]s; TRUNCATE %[2]s.%[3]s; REPLACE INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s", from, to, table))
+			d.Exec(t, fmt.Sprintf(d.Pick(
+				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s LIKE %[1]s.%[3]s; TRUNCATE %[2]s.%[3]s; REPLACE INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s",
+				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s (LIKE %[1]s.%[3]s); TRUNCATE %[2]s.%[3]s; INSERT INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s"), from, to, table))
 		}
 	}
-	backup := d.Name + "_backup"
+	live, backup := d.Pick(d.Name, "public"), d.Name+"_backup"
 	t.Cleanup(func() { d.Exec(t, "DROP DATABASE IF EXISTS "+backup) })
-	dump(d.Name, backup)
+	dump(live, backup)
 
 	// Simulate an hour: the account is reattached, resources change, and another account is added.
 	for i := range 3 {
@@ -113,7 +115,7 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	})
 	before := m.lastEpoch()
 
-	dump(backup, d.Name)
+	dump(backup, live)
 	w.waitFor("the agent has a fence again", func() bool {
 		n := fenceEpoch(t, d, "a")
 		return n > before && n == m.lastEpoch()
@@ -160,7 +162,7 @@ func insertPolledRow(t *testing.T, d *storetest.DB, account, agent, typ, name st
 	t.Helper()
 	d.Exec(t, fmt.Sprintf("CREATE TABLE IF NOT EXISTS cats_v1_%s LIKE cats_v1_resource_template", typ))
 	d.Exec(t, fmt.Sprintf(
-		"INSERT INTO cats_v1_%s (id, agent, body_hash, body, last_updated) VALUES (?, ?, SHA2('{}', 256), '{}', 1) ON DUPLICATE KEY UPDATE body = VALUES(body), body_hash = VALUES(body_hash)", typ),
+		"REPLACE INTO cats_v1_%s (id, agent, body_hash, body, last_updated) VALUES (?, ?, SHA2('{}', 256), '{}', 1)", typ),
 		fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:n:%s", typ, account, name), account+"/"+agent)
 }
 
@@ -219,8 +221,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 		t.Errorf("accounts %v are listed", all)
 	}
 	for _, table := range d.QueryStrings(t,
-		"SELECT table_name FROM information_schema.tables WHERE table_schema = ? AND table_name LIKE 'cats\\_v1%'",
-		d.Name) {
+		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\\_v1%'") {
 		if n := d.CountRows(t, table, "TRUE"); n != 0 {
 			t.Errorf("%d rows are left in %s", n, table)
 		}

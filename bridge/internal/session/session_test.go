@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestSession_WithDatabase(t *testing.T) {
@@ -384,11 +385,11 @@ func testStalledDatabase(t *testing.T, d *storetest.DB, pid int) {
 		entry, _ := w.registry.Get("b")
 		return len(entry.LocalSessionIDs) == 1
 	})
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+	if err := testenv.SignalDatabase(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	resume := func() {
-		if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
+		if err := testenv.SignalDatabase(pid, syscall.SIGCONT); err != nil {
 			t.Error(err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/internal/accountname"
@@ -130,7 +131,7 @@ func (r AdmissionError) Error() string { return r.Reason }
 //
 // The account's row in fairlead_dynamic stays locked until the transaction ends. A concurrent removal of the dynamic
 // account therefore waits, and then sees the new row in fairlead_account.
-func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission AdmissionFunc) error {
+func (s *Store) checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission AdmissionFunc) error {
 	if admission == nil {
 		return nil
 	}
@@ -140,8 +141,9 @@ func checkAdmission(ctx context.Context, tx *sql.Tx, name string, admission Admi
 		name).Scan(&state); err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return err
 	}
-	if err := tx.QueryRowContext(ctx,
+	if err := tx.QueryRowContext(ctx, s.pick(
 		`SELECT COUNT(*) > 0 FROM fairlead_account WHERE name = ? AND NOT removing FOR UPDATE`,
+		`SELECT EXISTS (SELECT 1 FROM fairlead_account WHERE name = ? AND NOT removing FOR UPDATE)`),
 		name).Scan(&listed); err != nil {
 		return err
 	}
@@ -163,7 +165,7 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 	const maxAttempts = 5
 	for range maxAttempts {
 		revision, err = s.putAccount(ctx, name, declaration, agent, admission)
-		if errorNumber(err) != errDuplicateEntry {
+		if !isDuplicateKey(err) {
 			break
 		}
 		if other := s.conflictingName(ctx, name); other != "" {
@@ -182,7 +184,7 @@ func (s *Store) PutAccount(ctx context.Context, name, declaration, agent string,
 func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 	admission AdmissionFunc) (revision uint64, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := checkAdmission(ctx, tx, name, admission); err != nil {
+		if err := s.checkAdmission(ctx, tx, name, admission); err != nil {
 			return err
 		}
 		result, err := tx.ExecContext(ctx,
@@ -262,6 +264,12 @@ func (s *Store) DeleteAccount(ctx context.Context, name string) error {
 // only in case or accents. Searching the cache also finds accounts that are defined in Clouddriver's own configuration.
 // table is the applications table. clustersTable identifies the accounts whose names were shortened.
 func (s *Store) ConflictingCachedNames(ctx context.Context, table, clustersTable, name string) ([]string, error) {
+	if s.isPostgres() { // No index there ignores case.
+		names, err := s.CachedAccounts(ctx, table, clustersTable)
+		return slices.DeleteFunc(names, func(other string) bool {
+			return other == name || !accountname.Conflict(other, name)
+		}), err
+	}
 	if _, complete := cats.AgentPrefix(name, ""); !complete {
 		return s.conflictingShortenedNames(ctx, clustersTable, name)
 	}

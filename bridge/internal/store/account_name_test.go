@@ -17,7 +17,7 @@ import (
 
 // A rebuilt table or index gets a new ID. If all IDs stay, the migration's duration does not depend on table sizes.
 func TestMigrate_WidensNamesWithoutRebuildingTables(t *testing.T) {
-	d := storetest.Start(t).NewDatabase(t)
+	d := storetest.StartMySQL(t).NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	must.NoError(t, err)
 	defer s.Close()
@@ -101,7 +101,7 @@ func TestConflictingCachedNames_FindsShortenedNames(t *testing.T) {
 		clusters: "kubernetes.v2:logical:clusters:" + cats.IDPart(cached) + ":web:service web"} {
 		must.NoError(t, s.EnsureTables(t.Context(), table))
 		d.Exec(t, "INSERT INTO "+table+" (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '', 0)", id,
-			cats.AgentName(cached, cats.Clusters, false))
+			d.Dialect().AgentName(cached, cats.Clusters, false))
 	}
 	for name, want := range map[string][]string{prefix + "-PRÖD": {cached}, cached: nil, prefix + "-test": nil} {
 		got, err := s.ConflictingCachedNames(t.Context(), applications, clusters, name)

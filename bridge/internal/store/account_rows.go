@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/proto/cats"
@@ -22,6 +23,8 @@ const maxCacheThreads = 32
 type accountSelector struct {
 	// pattern is the LIKE pattern for the agent or rel_agent column.
 	pattern string
+	// rangeArgs are the arguments of the condition that selects a range of that column's index.
+	rangeArgs []any
 	// condition excludes the other accounts that match pattern. It starts with AND, and is empty if there are none.
 	condition string
 	args      []any
@@ -29,26 +32,29 @@ type accountSelector struct {
 
 // newAccountSelector returns the selector for an account's links to relType in a table or, if relType is empty, for its
 // rows.
-func newAccountSelector(table, account, relType string) accountSelector {
-	prefix, complete := cats.AgentPrefix(account, cats.Type(relType))
-	s := accountSelector{pattern: likePrefix(prefix)}
+func (s *Store) newAccountSelector(table, account, relType string) accountSelector {
+	prefix, complete := s.dialect.AgentPrefix(account, cats.Type(relType))
+	selector := accountSelector{pattern: likePrefix(prefix), rangeArgs: []any{likePrefix(prefix)}}
+	if s.isPostgres() {
+		selector.rangeArgs = []any{prefix, prefix}
+	}
 	if complete {
-		return s
+		return selector
 	}
 	part := cats.IDPart(account)
 	condition := idHasAccountCondition("id")
-	s.args = []any{part}
+	selector.args = []any{part}
 	switch {
 	case relType != "":
 		condition += " OR " + idHasAccountCondition("rel_id")
-		s.args = append(s.args, part)
+		selector.args = append(selector.args, part)
 	case strings.HasSuffix(table, string(cats.Applications)):
 		agents := cats.PollingAgentNames(account, maxCacheThreads)
 		condition += " OR agent IN (?" + strings.Repeat(",?", len(agents)-1) + ")"
-		s.args = append(s.args, toArgs(agents)...)
+		selector.args = append(selector.args, toArgs(agents)...)
 	}
-	s.condition = " AND (" + condition + ")"
-	return s
+	selector.condition = " AND (" + condition + ")"
+	return selector
 }
 
 // idAccountExpression returns the SQL expression for the fourth part of an ID, which is its account.
@@ -80,11 +86,13 @@ func (s *Store) conflictingShortenedNames(ctx context.Context, clustersTable, na
 	return others, nil
 }
 
-// queryAccount runs a statement that ends in "LIMIT ?", restricted by the selector's condition.
+// queryAccount runs a statement that ends in "LIMIT ?", restricted by the selector's condition. args are the
+// arguments between the index range and the exact comparison.
 func (s *Store) queryAccount(ctx context.Context, st statement, table string, selector accountSelector, limit int,
 	args ...any) (*sql.Rows, error) {
-	text := strings.TrimSuffix(st.render(table, "", 0), " LIMIT ?") + selector.condition + " LIMIT ?"
-	return s.db.QueryContext(ctx, text, append(append(args, selector.args...), limit)...)
+	text := strings.TrimSuffix(st.in(s.dialect).render(table, "", 0), " LIMIT ?") + selector.condition + " LIMIT ?"
+	return s.db.QueryContext(ctx, text,
+		slices.Concat(selector.rangeArgs, args, []any{selector.pattern}, selector.args, []any{limit})...)
 }
 
 // AccountOfCachingAgent returns the account of a value of the agent column or, if links is true, of the rel_agent
@@ -99,7 +107,7 @@ func (s *Store) AccountOfCachingAgent(ctx context.Context, table, agent string, 
 	if account, _, found := strings.Cut(name, "/"); found {
 		return account, nil
 	}
-	if !cats.MayBeShortened(agent) {
+	if !s.dialect.MayBeShortened(agent) {
 		return "", nil
 	}
 	var id, relID sql.NullString

@@ -157,6 +157,7 @@ func (s *Store) AgentsForAccounts(ctx context.Context, accounts []string) ([]Age
 // agents with that flag.
 func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 	var served [][]any
+	agents = upsertable(s, agents, func(a Agent) []string { return []string{a.SessionID} })
 	for part := range slices.Chunk(agents, maxStatementRows) {
 		var args []any
 		for _, a := range part {
@@ -170,7 +171,7 @@ func (s *Store) PutAgents(ctx context.Context, agents []Agent) error {
 				version,
 				a.Capability, string(patterns), sql.NullString{String: a.DescriptionJSON,
 					Valid: a.DescriptionJSON != ""})
-			for _, account := range a.Accounts {
+			for _, account := range upsertable(s, a.Accounts, func(name string) []string { return []string{name} }) {
 				served = append(served, []any{account, a.SessionID, a.BridgeName, name, instance, version,
 					a.Capability})
 			}
@@ -197,7 +198,7 @@ func (s *Store) DeleteSessionAccounts(ctx context.Context, session string, accou
 	for part := range slices.Chunk(accounts, maxStatementRows) {
 		err := s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 			list := strings.Repeat(",?", len(part))[1:]
-			return endSessions(ctx, tx, `s.session = ? AND s.account IN (`+list+`)`,
+			return s.endSessions(ctx, tx, `s.session = ? AND s.account IN (`+list+`)`,
 				append([]any{session}, toArgs(part)...)...)
 		})
 		if err != nil {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // ArmoryAccount is an account in kubesvc_accounts, the Armory Scale Agent's table. Fairlead never writes to a kubesvc_
@@ -123,7 +121,8 @@ func (s *Store) ArmoryAccountNames(ctx context.Context) ([]string, error) {
 }
 
 // AccountsServedByArmory returns the subset of accounts that are active in the Armory Scale Agent. The result is empty
-// unless the Armory Scale Agent's plugin is running.
+// unless the Armory Scale Agent's plugin is running. On PostgreSQL, ActiveArmoryTables can miss a running plugin, so
+// the plugin is assumed to be running.
 func (s *Store) AccountsServedByArmory(ctx context.Context, accounts []string) (map[string]bool, error) {
 	served := map[string]bool{}
 	for part := range slices.Chunk(accounts, maxStatementRows) {
@@ -135,7 +134,7 @@ func (s *Store) AccountsServedByArmory(ctx context.Context, accounts []string) (
 			served[name] = true
 		}
 	}
-	if len(served) == 0 {
+	if len(served) == 0 || s.isPostgres() {
 		return served, nil
 	}
 	running, err := s.ActiveArmoryTables(ctx)
@@ -204,7 +203,7 @@ func (s *Store) CachedAccounts(ctx context.Context, table, clustersTable string)
 	}
 	var names []string
 	for _, agent := range agents {
-		if !strings.Contains(agent, "/Kubernetes") && !cats.MayBeShortened(agent) {
+		if !strings.Contains(agent, "/Kubernetes") && !s.dialect.MayBeShortened(agent) {
 			continue
 		}
 		name, err := s.AccountOfCachingAgent(ctx, clustersTable, agent, false)

@@ -19,14 +19,17 @@ type AssignmentResult struct {
 
 // PutAssignmentResults stores the latest assignment results, replacing earlier ones.
 func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResult) error {
+	list = upsertable(s, list, func(r AssignmentResult) []string { return []string{r.Account, r.SessionID} })
 	for part := range slices.Chunk(list, maxStatementRows) {
 		var args []any
 		for _, r := range part {
 			args = append(args, r.Account, r.SessionID, r.Revision, r.Attempt, r.ErrorMessage)
 		}
 		if _, err := s.db.ExecContext(ctx,
-			`REPLACE INTO fairlead_answer (account, session, revision, attempt, problem, at) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:], args...); err != nil {
+			s.pick("REPLACE", "INSERT")+` INTO fairlead_answer (account, session, revision, attempt, problem, at) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:]+
+				s.pick("", ` ON CONFLICT (account, session) DO UPDATE SET revision = excluded.revision,
+ attempt = excluded.attempt, problem = excluded.problem, at = excluded.at`), args...); err != nil {
 			return fmt.Errorf("cannot store agent responses: %w", err)
 		}
 	}

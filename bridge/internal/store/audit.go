@@ -46,7 +46,8 @@ func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, 
 		conditions, args = conditions+" AND id < ?", append(args, f.BeforeID)
 	}
 	if f.Target != "" {
-		conditions, args = conditions+" AND FIND_IN_SET(?, target)", append(args, f.Target)
+		conditions += s.pick(" AND FIND_IN_SET(?, target)", " AND ? = ANY (string_to_array(target, ','))")
+		args = append(args, f.Target)
 	}
 	if f.MaxAge > 0 {
 		conditions, args = conditions+" AND at >= "+nowExpression+" - ?", append(args, f.MaxAge.Milliseconds())

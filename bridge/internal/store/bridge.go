@@ -38,7 +38,7 @@ func (b Bridge) IsAlive() bool { return b.HeartbeatAgeMillis < heartbeatTimeoutM
 // behind.
 func (s *Store) RegisterBridge(ctx context.Context, b Bridge) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
+		if err := s.endSessions(ctx, tx, `s.bridge = ?`, b.Name); err != nil {
 			return err
 		}
 		_, err := tx.ExecContext(ctx, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat) VALUES (?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`)
@@ -59,11 +59,13 @@ func (s *Store) RecordBridgeHeartbeat(ctx context.Context, b Bridge) error {
 // recreates these rows.
 func (s *Store) UnregisterBridge(ctx context.Context, name string) error {
 	return s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		if err := endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
+		if err := s.endSessions(ctx, tx, `s.bridge = ?`, name); err != nil {
 			return err
 		}
-		if _, err := tx.ExecContext(ctx,
+		if _, err := tx.ExecContext(ctx, s.pick(
 			`DELETE a, w FROM fairlead_agent a LEFT JOIN fairlead_answer w ON w.session = a.session WHERE a.bridge = ?`,
+			`WITH a AS (DELETE FROM fairlead_agent WHERE bridge = ? RETURNING session)
+ DELETE FROM fairlead_answer WHERE session IN (SELECT session FROM a)`),
 			name); err != nil {
 			return err
 		}
@@ -95,11 +97,13 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 // endSessions deletes the rows of fairlead_session that match condition, which refers to that table as s. It sets the
 // last-seen time of each affected account to the last heartbeat of the session's bridge. That heartbeat is recent
 // unless the bridge is dead.
-func endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
-	if _, err := tx.ExecContext(ctx, `UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
- SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `+condition, args...); err != nil {
+func (s *Store) endSessions(ctx context.Context, tx *sql.Tx, condition string, args ...any) error {
+	if _, err := tx.ExecContext(ctx, s.pick(`UPDATE fairlead_account a JOIN fairlead_session s ON s.account = a.name JOIN fairlead_bridge b ON b.name = s.bridge
+ SET a.last_seen = GREATEST(a.last_seen, b.heartbeat), a.revision = GREATEST(a.revision + 1, `+nowExpression+`) WHERE `,
+		`UPDATE fairlead_account a SET last_seen = GREATEST(a.last_seen, b.heartbeat), revision = `+nextRevisionExpression+`
+ FROM fairlead_session s JOIN fairlead_bridge b ON b.name = s.bridge WHERE s.account = a.name AND `)+condition, args...); err != nil {
 		return err
 	}
-	_, err := tx.ExecContext(ctx, `DELETE s FROM fairlead_session s WHERE `+condition, args...)
+	_, err := tx.ExecContext(ctx, s.pick("DELETE s", "DELETE")+` FROM fairlead_session s WHERE `+condition, args...)
 	return err
 }

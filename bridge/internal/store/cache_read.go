@@ -31,7 +31,7 @@ func (s *Store) LinkDigests(ctx context.Context, table string, relAgents []strin
 func (s *Store) queryDigests(ctx context.Context, st statement, table string, agents []string) (map[string]Digest,
 	error) {
 	found := make(map[string]Digest, len(agents))
-	rows, err := s.db.QueryContext(ctx, st.render(table, "?", len(agents)), toArgs(agents)...)
+	rows, err := s.db.QueryContext(ctx, st.in(s.dialect).render(table, "?", len(agents)), toArgs(agents)...)
 	if IsNoTable(err) {
 		return found, nil
 	}
@@ -60,7 +60,7 @@ type RowEntry struct {
 // RowEntries lists the IDs and hashes of a caching agent's rows in a table, in no particular order. The database server
 // reads each body to verify the stored hash.
 func (s *Store) RowEntries(ctx context.Context, table, agent string) ([]RowEntry, error) {
-	rows, err := s.db.QueryContext(ctx, rowEntriesStmt.render(table, "", 0), agent, agent)
+	rows, err := s.db.QueryContext(ctx, rowEntriesStmt.in(s.dialect).render(table, "", 0), agent, agent)
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -167,7 +167,7 @@ func (s *Store) CachingAgents(ctx context.Context, table string, links bool) ([]
 	if links {
 		st = listRelAgentsStmt
 	}
-	list, err := collectStrings(s.db.QueryContext(ctx, st.render(table, "", 0)))
+	list, err := collectStrings(s.db.QueryContext(ctx, st.in(s.dialect).render(table, "", 0)))
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -200,16 +200,15 @@ func (s *Store) CacheTables(ctx context.Context) (rows, links []string, err erro
 // RowsOfAccount lists up to limit rows of the account in a table, under any caching agent name. It sets only Row.ID and
 // Row.CachingAgent.
 func (s *Store) RowsOfAccount(ctx context.Context, table, account string, limit int) ([]Row, error) {
-	selector := newAccountSelector(table, account, "")
-	rows, err := s.queryAccount(ctx, accountRowsStmt, table, selector, limit, selector.pattern, selector.pattern)
+	selector := s.newAccountSelector(table, account, "")
+	rows, err := s.queryAccount(ctx, accountRowsStmt, table, selector, limit)
 	return collectRows(table, account, rows, err)
 }
 
 // RowsOfOtherCachingAgents is like RowsOfAccount, but excludes the rows whose agent column equals agent.
 func (s *Store) RowsOfOtherCachingAgents(ctx context.Context, table, account, agent string, limit int) ([]Row, error) {
-	selector := newAccountSelector(table, account, "")
-	rows, err := s.queryAccount(ctx, otherAgentRowsStmt, table, selector, limit, selector.pattern, agent,
-		selector.pattern)
+	selector := s.newAccountSelector(table, account, "")
+	rows, err := s.queryAccount(ctx, otherAgentRowsStmt, table, selector, limit, agent)
 	return collectRows(table, account, rows, err)
 }
 
@@ -235,17 +234,16 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 // LinksOfAccount lists up to limit of the account's links to relType in a table, under any caching agent name. It sets
 // only Link.UUID and Link.ID.
 func (s *Store) LinksOfAccount(ctx context.Context, table, relType, account string, limit int) ([]Link, error) {
-	selector := newAccountSelector(table, account, relType)
-	rows, err := s.queryAccount(ctx, accountLinksStmt, table, selector, limit, selector.pattern, selector.pattern)
+	selector := s.newAccountSelector(table, account, relType)
+	rows, err := s.queryAccount(ctx, accountLinksStmt, table, selector, limit)
 	return collectLinks(table, account, rows, err)
 }
 
 // LinksOfOtherCachingAgents is like LinksOfAccount, but excludes the links whose rel_agent column equals relAgent.
 func (s *Store) LinksOfOtherCachingAgents(ctx context.Context, table, relType, account, relAgent string,
 	limit int) ([]Link, error) {
-	selector := newAccountSelector(table, account, relType)
-	rows, err := s.queryAccount(ctx, otherAgentLinksStmt, table, selector, limit, selector.pattern, relAgent,
-		selector.pattern)
+	selector := s.newAccountSelector(table, account, relType)
+	rows, err := s.queryAccount(ctx, otherAgentLinksStmt, table, selector, limit, relAgent)
 	return collectLinks(table, account, rows, err)
 }
 
@@ -272,7 +270,7 @@ func collectLinks(table, account string, rows *sql.Rows, err error) ([]Link, err
 
 // LinkTargetTypes lists the target types of the links in a table.
 func (s *Store) LinkTargetTypes(ctx context.Context, table string) ([]string, error) {
-	list, err := collectStrings(s.db.QueryContext(ctx, linkTypesStmt.render(table, "", 0)))
+	list, err := collectStrings(s.db.QueryContext(ctx, linkTypesStmt.in(s.dialect).render(table, "", 0)))
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -302,13 +300,14 @@ func (s *Store) ProbeAccount(ctx context.Context, account string, probes []Table
 		if i > 0 {
 			text.WriteString(" UNION ALL ")
 		}
-		column, selector := "agent", newAccountSelector(p.Table, account, p.RelType)
+		column, selector := "agent", s.newAccountSelector(p.Table, account, p.RelType)
 		if p.RelType != "" {
 			column = "rel_agent"
 		}
-		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s LIKE ? AND CAST(%[3]s AS BINARY) LIKE CAST(? AS BINARY)%s LIMIT 1)",
-			i, quoteIdentifier(p.Table), column, selector.condition)
-		args = append(append(args, selector.pattern, selector.pattern), selector.args...)
+		fmt.Fprintf(&text, "(SELECT %d, id FROM %s WHERE %s AND CAST(%s AS BINARY) LIKE CAST(? AS BINARY)%s LIMIT 1)",
+			i, quoteIdentifier(p.Table), s.pick(column+" LIKE ?", postgresPrefixCondition(column)), column,
+			selector.condition)
+		args = append(append(append(args, selector.rangeArgs...), selector.pattern), selector.args...)
 	}
 	rows, err := s.db.QueryContext(ctx, text.String(), args...)
 	if err != nil {

@@ -74,7 +74,7 @@ const (
 func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 	changes func(fenced map[string]bool) []TableChange) (CacheWriteResult, error) {
 	var result CacheWriteResult
-	err := s.runTransaction(ctx, func(tx *sql.Tx) error {
+	write := func(tx *sql.Tx) error {
 		fenced, err := lockFences(ctx, tx, fences)
 		if err != nil {
 			return err
@@ -85,17 +85,21 @@ func (s *Store) WriteCache(ctx context.Context, fences []Fence,
 			return strings.Compare(a.RowTable+a.LinkTable, b.RowTable+b.LinkTable)
 		})
 		for i := range tables {
-			if err := applyTableChange(ctx, tx, &tables[i], s.isMySQL.Load(), &result); err != nil {
+			if err := s.applyTableChange(ctx, tx, &tables[i], &result); err != nil {
 				return err
 			}
 		}
 		return nil
-	})
+	}
+	err := retryDuringEviction(ctx, func() error { return s.runTransaction(ctx, write) })
 	return result, err
 }
 
-func applyTableChange(ctx context.Context, tx *sql.Tx, t *TableChange, lockFirst bool, result *CacheWriteResult) error {
-	if err := applyRowChanges(ctx, tx, t, lockFirst, result); err != nil {
+func (s *Store) applyTableChange(ctx context.Context, tx *sql.Tx, t *TableChange, result *CacheWriteResult) error {
+	if s.isPostgres() {
+		return applyPostgresTableChange(ctx, tx, t, result)
+	}
+	if err := applyRowChanges(ctx, tx, t, s.isMySQL.Load(), result); err != nil {
 		return fmt.Errorf("cannot write %s: %w", t.RowTable, err)
 	}
 	if err := deleteCacheLinks(ctx, tx, t, result); err != nil {
@@ -315,14 +319,22 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 			if err = s.checkTemplates(ctx); err != nil {
 				return fmt.Errorf("cannot create table %s: %w", name, err)
 			}
-			_, err = s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quoteIdentifier(name)+" LIKE "+
-				quoteIdentifier(template))
+			err = s.createTable(ctx, name, template)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create table %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+func (s *Store) createTable(ctx context.Context, name, template string) error {
+	if s.isPostgres() {
+		return s.createPostgresTable(ctx, name, template)
+	}
+	_, err := s.db.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+quoteIdentifier(name)+" LIKE "+
+		quoteIdentifier(template))
+	return err
 }
 
 // HasTable reports whether at least one of the named tables exists.

@@ -1,6 +1,8 @@
 package store_test
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -64,11 +66,20 @@ func testErrorClassification(t *testing.T, d *storetest.DB) {
 			func(map[string]bool) []store.TableChange { return []store.TableChange{c} })
 		return err
 	}
+	// PostgreSQL limits the compressed size of a key, and has one error for large keys and another for huge keys.
+	for _, parts := range []int{200, 2000} {
+		var id strings.Builder
+		for i := range parts {
+			fmt.Fprintf(&id, "%x", sha256.Sum256(fmt.Append(nil, i)))
+		}
+		if err := write(store.TableChange{RowTable: "cats_v1_pod",
+			RowsToPut: []store.Row{{ID: id.String()[:20*parts], CachingAgent: "a"}}}); !store.IsInvalidData(err) {
+			t.Errorf("an id of %d bytes: %v", 20*parts, err)
+		}
+	}
 	if err := write(store.TableChange{RowTable: "cats_v1_pod",
-		RowsToPut: []store.Row{{ID: strings.Repeat("x", 400), CachingAgent: "a", BodyHash: "",
-			Body: ""}}}); !store.IsInvalidData(
-		err) {
-		t.Errorf("an id that is too long: %v", err)
+		RowsToPut: []store.Row{{ID: "nul\x00", CachingAgent: "a"}}}); store.IsInvalidData(err) != d.IsPostgres {
+		t.Errorf("an id with a NUL byte: %v", err)
 	}
 	if err := write(store.TableChange{RowTable: "cats_v1_pod",
 		RowsToPut: []store.Row{{ID: "x", CachingAgent: "a", Body: "\xff\xfe"}}}); !store.IsInvalidData(err) {
@@ -103,6 +114,7 @@ func testFenceAfterRestore(t *testing.T, d *storetest.DB) {
 // testDiagnosePrivilegeCheck verifies that Diagnose, which read-only users may call, caches its privilege check and
 // leaves no tables behind.
 func testDiagnosePrivilegeCheck(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "scratch tables")
 	const scratchTablesQuery = `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_doctor\_%'`
 	countCreated := func(f *storetest.FaultProxy) (n int) {
 		for _, statement := range f.Statements() {

@@ -38,15 +38,15 @@ func (s *Store) UnblockNewAccounts(ctx context.Context, holder string) error {
 }
 
 // checkNewAccountAllowed returns ErrCleanupInProgress if the account has never been attached and a lease from
-// BlockNewAccounts is active. It uses a locking read, so that it sees the latest committed leases. A cleanup that
-// starts after this check is harmless, because its account list already includes the account.
-func checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch uint64) error {
+// BlockNewAccounts is active. On MySQL, it uses a locking read, so that it sees the latest committed leases. A cleanup
+// that starts after this check is harmless, because its account list already includes the account.
+func (s *Store) checkNewAccountAllowed(ctx context.Context, tx *sql.Tx, epoch uint64) error {
 	if epoch > 0 {
 		return nil
 	}
 	var leases int
 	if err := tx.QueryRowContext(ctx, `SELECT COUNT(*) FROM fairlead_hold WHERE held_until > `+nowExpression+
-		` LOCK IN SHARE MODE`).Scan(&leases); err != nil {
+		s.pick(` LOCK IN SHARE MODE`, "")).Scan(&leases); err != nil {
 		return err
 	}
 	if leases > 0 {

@@ -40,7 +40,8 @@ func KubeconfigPlaceholder(name string) string { return "fairlead-sealed:" + nam
 // FindClouddriverAccountsContaining returns the names of the accounts in Clouddriver's account storage whose body
 // contains reference.
 func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference string) (names []string, err error) {
-	err = s.eachRow(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND LOCATE(?, body) > 0 ORDER BY id`,
+	err = s.eachRow(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND `+
+		s.pick("LOCATE(?, body)", "strpos(body::text, ?)")+` > 0 ORDER BY id`,
 		[]any{reference}, func(rows *sql.Rows) error {
 			var name string
 			err := rows.Scan(&name)

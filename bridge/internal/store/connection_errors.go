@@ -23,7 +23,8 @@ const (
 // IsUnreachable reports whether no response came from the database. Unlike IsUnavailable, it returns false for every
 // error that the server sent, including a TLS alert.
 func IsUnreachable(err error) bool {
-	if op, ok := errors.AsType[*net.OpError](err); errorNumber(err) != 0 || ok && op.Op == "remote error" {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" || errorNumber(err) != 0 ||
+		sqlState(err) != "" {
 		return false
 	}
 	_, isNetworkError := errors.AsType[net.Error](err)
@@ -32,10 +33,40 @@ func IsUnreachable(err error) bool {
 }
 
 // IsTLSUnsupported reports whether the DSN requires TLS and the server does not offer it.
-func IsTLSUnsupported(err error) bool { return errors.Is(err, mysql.ErrNoTLS) }
+func IsTLSUnsupported(err error) bool {
+	// With sslmode=prefer, the message precedes the actual error of the attempt without TLS.
+	return errors.Is(err, mysql.ErrNoTLS) || sqlState(err) == "" && hasConnectMessage(err, "server refused TLS")
+}
+
+// settingError is a problem with the server or the DSN that has a known fix.
+type settingError struct {
+	problem error
+	fix     string
+}
+
+func (e settingError) Error() string { return e.problem.Error() + "; " + e.fix }
+
+func (e settingError) Unwrap() error { return e.problem }
+
+// SplitFix separates the problem from its fix, if the store knows exactly what to change.
+func SplitFix(err error) (problem, fix string, ok bool) {
+	e, ok := errors.AsType[settingError](err)
+	if !ok {
+		return "", "", false
+	}
+	return e.problem.Error(), e.fix, true
+}
 
 // SuggestFix returns advice for an error with which the server responded to a new connection.
 func SuggestFix(err error) string {
+	switch {
+	case hasState(err, stateUnknownDatabase):
+		return "set the database name in database.dsn to the one in Clouddriver's jdbcUrl"
+	case hasState(err, stateTooManyConnections):
+		return "raise max_connections or the user's connection limit on the server, or lower database.maxConnections"
+	case isPostgresWithoutPrimary(err):
+		return "add the primary's address to database.dsn"
+	}
 	switch errorNumber(err) {
 	case errUnknownVariable, errWrongVariable, errSyntax:
 		return "correct or remove the parameter in database.dsn; a parameter that is not a known driver or JDBC " +
@@ -51,5 +82,6 @@ func SuggestFix(err error) string {
 	case errHostBlocked:
 		return "flush the server's host cache, and check that no probe opens connections without logging in"
 	}
-	return "check that database.dsn points to MySQL or MariaDB, and look for the cause in the server's log"
+	return "check that database.dsn has the address and the kind of Clouddriver's database, " +
+		"and look for the cause in the server's log"
 }

@@ -6,7 +6,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,9 +18,12 @@ import (
 type Diagnostics struct {
 	// Server is the version that the server reports.
 	Server string
+	// PostgreSQL is true for PostgreSQL, and false for MySQL and MariaDB.
+	PostgreSQL bool `json:",omitempty"`
 	// ReadOnly is true if the server rejects writes, which suggests that the address is a replica or reader endpoint.
 	ReadOnly bool
-	// Denied lists the privileges that the database user lacks, as GRANT names them.
+	// Denied lists the privileges that the database user lacks, as GRANT names them. On PostgreSQL, each also names
+	// an object.
 	Denied []string
 	// Templates is the reason that cache tables cannot be created yet, or nil if they can.
 	Templates error
@@ -38,9 +44,9 @@ type Diagnostics struct {
 }
 
 // Diagnose inspects the database. To check the user's privileges, it creates and drops a scratch table named
-// fairlead_doctor_*. The result of that check is cached for one minute.
+// fairlead_doctor_* on MySQL. The result of that check is cached for one minute.
 func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
-	e := Diagnostics{}
+	e := Diagnostics{PostgreSQL: s.isPostgres()}
 	start := time.Now()
 	var clock int64
 	if err := s.db.QueryRowContext(ctx, "SELECT "+nowExpression).Scan(&clock); err != nil {
@@ -49,8 +55,10 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	e.Within = time.Since(start)
 	e.Ahead = time.UnixMilli(clock).Sub(start.Add(e.Within / 2))
 	var readOnly, innodbReadOnly string
-	if err := s.db.QueryRowContext(ctx,
-		"SELECT VERSION(), @@global.read_only, @@innodb_read_only, @@max_allowed_packet, @@collation_database").
+	if err := s.db.QueryRowContext(ctx, s.pick(
+		"SELECT VERSION(), @@global.read_only, @@innodb_read_only, @@max_allowed_packet, @@collation_database",
+		`SELECT 'PostgreSQL ' || current_setting('server_version'), current_setting('transaction_read_only'), 'off',
+ `+strconv.Itoa(postgresMaxMessageBytes)+`, datcollate FROM pg_database WHERE datname = current_database()`)).
 		Scan(&e.Server, &readOnly, &innodbReadOnly, &e.MaximumPacket, &e.Collation); err != nil {
 		return e, err
 	}
@@ -70,7 +78,9 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	if e.Namespaces, err = s.tableNamespaces(ctx); err != nil {
 		return e, err
 	}
-	e.Newer, err = s.newerSchemaVersion(ctx)
+	if e.Newer, err = s.newerSchemaVersion(ctx); len(e.Denied) > 0 && hasState(err, stateInsufficientPrivilege) {
+		err = nil // Denied already explains the error.
+	}
 	return e, err
 }
 
@@ -112,6 +122,9 @@ const (
 
 // missingPrivileges returns the privileges that the database user lacks, using the cached result if it is recent.
 func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
+	if s.isPostgres() {
+		return collectStrings(s.db.QueryContext(ctx, postgresMissingPrivilegesSQL))
+	}
 	select {
 	case s.privilegeCache.lock <- struct{}{}:
 		defer func() { <-s.privilegeCache.lock }()
@@ -192,6 +205,9 @@ func (s *Store) dropScratchTables(ctx context.Context, age time.Duration) error 
 // minutes.
 // Tables that remain from an uninstalled plugin have an old or unset update time, so they are not listed.
 func (s *Store) queryActiveArmoryTables(ctx context.Context) ([]string, error) {
+	if s.isPostgres() {
+		return s.queryActivePostgresArmoryTables(ctx)
+	}
 	conn, err := s.db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -218,12 +234,12 @@ func (s *Store) tableNamespaces(ctx context.Context) ([]string, error) {
 // newerSchemaVersion returns the schema version of the fairlead_* tables if it is newer than this binary supports, and
 // 0 otherwise.
 func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
-	files, err := migrations.ReadDir("migrations")
+	files, err := fs.Glob(migrations, s.migrationDir()+"/*.sql")
 	if err != nil {
 		return 0, err
 	}
 	var latest, stored int64
-	if _, err := fmt.Sscanf(files[len(files)-1].Name(), "%d_", &latest); err != nil {
+	if _, err := fmt.Sscanf(path.Base(files[len(files)-1]), "%d_", &latest); err != nil {
 		return 0, err
 	}
 	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaVersionTable).Scan(&stored)
@@ -238,7 +254,8 @@ func (s *Store) newerSchemaVersion(ctx context.Context) (int64, error) {
 
 // IsAccessDenied reports whether the server rejected the user, its password or its access to the database.
 func IsAccessDenied(err error) bool {
-	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseAccessDenied
+	return errorNumber(err) == errAccessDenied || errorNumber(err) == errDatabaseAccessDenied ||
+		hasState(err, stateClassAuthorization, stateInsufficientPrivilege)
 }
 
 const errAccessDenied = 1045 // ER_ACCESS_DENIED_ERROR

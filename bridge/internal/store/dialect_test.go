@@ -34,7 +34,7 @@ func TestStatements_ArePortable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
+		if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "postgres_") {
 			continue
 		}
 		set := token.NewFileSet()
@@ -43,6 +43,12 @@ func TestStatements_ArePortable(t *testing.T) {
 			t.Fatal(err)
 		}
 		ast.Inspect(parsed, func(n ast.Node) bool {
+			// The second argument of pick is for PostgreSQL.
+			if call, ok := n.(*ast.CallExpr); ok {
+				if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "pick" {
+					call.Args = call.Args[:1]
+				}
+			}
 			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
 				text, err := strconv.Unquote(literal.Value)
 				if err != nil {

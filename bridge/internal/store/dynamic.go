@@ -178,7 +178,7 @@ func (s *Store) CreateDynamicAccount(ctx context.Context, d DynamicAccount, encr
  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+nowExpression+`, `+nowExpression+`, ?, ?, ?, ?, `+dueAtExpression+`, `+nowExpression+`, `+nowExpression+`)`,
 		d.Name, FoldAccountName(d.Name), d.State, d.Zone, d.Placement, d.Agent, d.Source, d.ImportedFrom, labels,
 		d.Definition, encrypted, d.Attempt, d.FailureCount, failedPlacements, d.Reason, dueInMillis, dueInMillis)
-	if errorNumber(err) == errDuplicateEntry {
+	if isDuplicateKey(err) {
 		found, readErr := s.DynamicAccounts(ctx, []string{d.Name})
 		if readErr != nil {
 			return 0, readErr

@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // The server error numbers that the store handles, with their MySQL names.
@@ -63,27 +64,37 @@ func errorNumber(err error) uint16 {
 
 // IsNoTable reports whether err was caused by a missing table.
 func IsNoTable(err error) bool {
-	return errors.Is(err, ErrNoTable) || errorNumber(err) == errNoSuchTable
+	return errors.Is(err, ErrNoTable) || errorNumber(err) == errNoSuchTable || hasState(err, stateUndefinedTable)
 }
 
 // isNoColumn reports whether err was caused by a missing column. That is expected for the Armory Scale Agent's tables,
 // whose columns differ between releases.
-func isNoColumn(err error) bool { return errorNumber(err) == errNoSuchColumn }
+func isNoColumn(err error) bool {
+	return errorNumber(err) == errNoSuchColumn || hasState(err, stateUndefinedColumn)
+}
+
+func isDuplicateKey(err error) bool {
+	return errorNumber(err) == errDuplicateEntry || hasState(err, stateUniqueViolation)
+}
 
 // IsConflict reports whether a transaction conflicted with another transaction and can be retried immediately.
 func IsConflict(err error) bool {
 	n := errorNumber(err)
-	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupReplicationConflict
+	return n == errDeadlock || n == errLockWaitTimeout || n == errGroupReplicationConflict ||
+		hasState(err, stateDeadlock, stateLockNotAvailable, stateSerializationFailure)
 }
 
 // IsLockTimeout reports whether a transaction timed out waiting for a lock. An immediate retry may time out again,
 // because the other transaction may keep the lock for a long time.
-func IsLockTimeout(err error) bool { return errorNumber(err) == errLockWaitTimeout }
+func IsLockTimeout(err error) bool {
+	return errorNumber(err) == errLockWaitTimeout || hasState(err, stateLockNotAvailable)
+}
 
 // IsInvalidData reports whether the database rejected the content of a row, so that a retry would fail too. It returns
 // false for errors that are not clearly caused by the data: a full disk must not make rows appear invalid.
 func IsInvalidData(err error) bool {
-	if errors.Is(err, mysql.ErrPktTooLarge) {
+	if errors.Is(err, mysql.ErrPktTooLarge) || hasState(err, stateClassData, stateCheckViolation) ||
+		isIndexRowTooLarge(err) {
 		return true
 	}
 	var e *mysql.MySQLError
@@ -108,7 +119,7 @@ func isSchemaMismatch(err error) bool {
 		errRowTooBig, errUnknownCollation:
 		return true
 	}
-	return isAlreadyExists(err)
+	return isAlreadyExists(err) || hasState(err, stateUndefinedColumn, stateUndefinedObject, stateSyntaxError)
 }
 
 // isAlreadyExists reports whether a migration tried to create a table, column or index that already exists.
@@ -117,7 +128,7 @@ func isAlreadyExists(err error) bool {
 	case errTableExists, errDuplicateColumn, errDuplicateKeyName:
 		return true
 	}
-	return false
+	return hasState(err, stateDuplicateTable, stateDuplicateColumn, stateDuplicateObject)
 }
 
 // IsUnavailable reports whether the database is unreachable or shutting down, as opposed to rejecting a statement.
@@ -128,6 +139,10 @@ func IsUnavailable(err error) bool {
 	switch errorNumber(err) {
 	case errTooManyConnections, errNodeNotReady, errServerShutdown, errTooManyUserConnections, errQueryInterrupted,
 		errConnectionKilled:
+		return true
+	}
+	if hasState(err, stateClassConnection, stateClassIntervention, stateTooManyConnections, stateIdleInTransaction) ||
+		errors.Is(err, pgconn.ErrConnClosed) || isPostgresWithoutPrimary(err) {
 		return true
 	}
 	var netErr net.Error

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"io/fs"
 	"path"
 	"slices"
@@ -15,9 +17,12 @@ func SortRows(rows []Row) { slices.SortFunc(rows, compareRows) }
 // SetMySQL selects the write strategy for MySQL or MariaDB, regardless of the actual server.
 func (s *Store) SetMySQL(mysql bool) { s.isMySQL.Store(mysql) }
 
-// WaitTimeout returns the session's wait_timeout in seconds.
+// WaitTimeout returns how many seconds the server waits for the next statement of a transaction.
 func (s *Store) WaitTimeout(ctx context.Context) (seconds int, err error) {
-	err = s.db.QueryRowContext(ctx, "SELECT @@SESSION.wait_timeout").Scan(&seconds)
+	err = s.runTransaction(ctx, func(tx *sql.Tx) error {
+		return tx.QueryRowContext(ctx, s.pick("SELECT @@SESSION.wait_timeout",
+			"SELECT setting::int / 1000 FROM pg_settings WHERE name = 'idle_in_transaction_session_timeout'")).Scan(&seconds)
+	})
 	return seconds, err
 }
 
@@ -115,6 +120,18 @@ func (s *Store) CheckConnectionWithTimeout(ctx context.Context, timeout time.Dur
 // RowsScanned limits the store to one connection, and returns how many rows that connection has read by scans.
 func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
 	s.db.SetMaxOpenConns(1)
+	if s.isPostgres() {
+		// A session publishes its counters before it exits, and before it leaves pg_stat_activity.
+		var pid int
+		err := s.db.QueryRowContext(ctx, "SELECT pg_backend_pid()").Scan(&pid)
+		s.CloseIdleConnections()
+		for running := true; running && err == nil; time.Sleep(10 * time.Millisecond) {
+			err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM pg_stat_activity WHERE pid = ?`, pid).Scan(&running)
+		}
+		err = errors.Join(err, s.db.QueryRowContext(ctx, `SELECT (SELECT SUM(seq_tup_read) FROM pg_stat_user_tables)
+ + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes)`).Scan(&total))
+		return total, err
+	}
 	for _, counter := range []string{"Handler_read_next", "Handler_read_rnd_next"} {
 		var rows int
 		err := s.db.QueryRowContext(ctx, "SHOW SESSION STATUS LIKE '"+counter+"'").Scan(&counter, &rows)

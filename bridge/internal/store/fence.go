@@ -89,7 +89,7 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 				return err
 			}
 		}
-		if err := checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
+		if err := s.checkNewAccountAllowed(ctx, tx, max(stored, req.ResumeEpoch)); err != nil {
 			return err
 		}
 		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
@@ -110,8 +110,11 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 func (s *Store) ReleaseFences(ctx context.Context, instance string, accounts []string) error {
 	slices.Sort(accounts)
 	for part := range slices.Chunk(accounts, maxStatementRows) {
-		if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+
-			strings.Repeat(",?", len(part))[1:]+`)`,
+		list := strings.Repeat(",?", len(part))[1:]
+		if s.isPostgres() { // Lock the fences in the same order as lockFences.
+			list = `SELECT account FROM fairlead_fence WHERE account IN (` + list + `) ORDER BY account FOR UPDATE`
+		}
+		if _, err := s.db.ExecContext(ctx, `UPDATE fairlead_fence SET holder = '' WHERE holder = ? AND account IN (`+list+`)`,
 			append([]any{instance}, toArgs(part)...)...); err != nil {
 			return fmt.Errorf("cannot release the accounts of agent instance %q: %w", instance, err)
 		}

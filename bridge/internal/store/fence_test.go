@@ -79,8 +79,8 @@ func testAbandonedTransactionTimesOut(t *testing.T, d *storetest.DB) {
 	}
 	defer conn.Close()
 	for _, statement := range []string{"BEGIN",
-		"SELECT epoch FROM fairlead_fence WHERE account = 'one' LOCK IN SHARE MODE",
-		"SET SESSION wait_timeout = 1"} {
+		"SELECT epoch FROM fairlead_fence WHERE account = 'one' " + d.Pick("LOCK IN SHARE MODE", "FOR SHARE"),
+		d.Pick("SET SESSION wait_timeout = 1", "SET LOCAL idle_in_transaction_session_timeout = '1s'")} {
 		if _, err := conn.ExecContext(t.Context(), statement); err != nil {
 			t.Fatal(err)
 		}

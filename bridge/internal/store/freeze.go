@@ -40,6 +40,7 @@ func (s *Store) PutFreezes(ctx context.Context, list []Freeze) error {
 	if _, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_freeze WHERE until <= `+nowExpression); err != nil {
 		return fmt.Errorf("cannot delete expired freezes: %w", err)
 	}
+	list = upsertable(s, list, func(f Freeze) []string { return []string{f.Pattern} })
 	args := make([]any, 0, 4*len(list))
 	for _, f := range list {
 		args = append(args, f.Pattern, f.ExpiresAt, f.Reason, f.Actor)

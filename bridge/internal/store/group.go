@@ -78,11 +78,11 @@ func (s *Store) CreateGroup(ctx context.Context, g Group) error {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, g.Name)
 		}
 		if err == nil {
-			err = deletePreviousStates(ctx, tx, g.Name)
+			err = s.deletePreviousStates(ctx, tx, g.Name)
 		}
 		return err
 	})
-	if errorNumber(err) == errDuplicateEntry {
+	if isDuplicateKey(err) {
 		err = ErrGroupChanged
 	}
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, name)
 		}
 		if err == nil {
-			err = deletePreviousStates(ctx, tx, name)
+			err = s.deletePreviousStates(ctx, tx, name)
 		}
 		return err
 	})

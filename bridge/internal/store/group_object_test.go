@@ -50,6 +50,9 @@ func testGroupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	const objects = 4000
 	insertGroupObjects(t, d, "shops", objects)
+	if d.IsPostgres { // Until autovacuum has done this, both indexes on grp look equally good.
+		d.Exec(t, "ANALYZE fairlead_group_object")
+	}
 	before, err := s.RowsScanned(t.Context())
 	must.NoError(t, err)
 

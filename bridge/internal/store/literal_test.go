@@ -27,11 +27,18 @@ func testLiteralEscaping(t *testing.T, d *storetest.DB) {
 		}
 		inputs = append(inputs, text.String())
 	}
+	dsns := []string{d.DSN, d.DSN + "&charset=latin1",
+		d.DSN + "&charset=utf8mb4&collation=utf8mb4_bin&sql_mode=%27NO_BACKSLASH_ESCAPES,ANSI_QUOTES%27"}
+	if d.IsPostgres {
+		dsns = []string{d.DSN, d.DSN + "&client_encoding=LATIN1&standard_conforming_strings=off"}
+		for i := range inputs { // testErrorClassification checks that a NUL byte is rejected.
+			inputs[i] = strings.ReplaceAll(inputs[i], "\x00", "{,}")
+		}
+	}
 	if _, _, err := d.Open(t).Attach(t.Context(), "a", "i", 0); err != nil {
 		t.Fatal(err)
 	}
-	for _, dsn := range []string{d.DSN, d.DSN + "&charset=latin1",
-		d.DSN + "&charset=utf8mb4&collation=utf8mb4_bin&sql_mode=%27NO_BACKSLASH_ESCAPES,ANSI_QUOTES%27"} {
+	for _, dsn := range dsns {
 		s, err := store.Open(store.Options{DSN: dsn, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)

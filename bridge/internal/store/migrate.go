@@ -14,8 +14,12 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-//go:embed migrations/*.sql
+// migrations has the migrations of both dialects. A new migration needs a file with the same version in each directory.
+//
+//go:embed migrations/*.sql migrations/postgres/*.sql
 var migrations embed.FS
+
+func (s *Store) migrationDir() string { return s.pick("migrations", "migrations/postgres") }
 
 // schemaVersionTable is where goose records the applied migrations. It does not use the default name, because other
 // programs may use goose in Clouddriver's database.
@@ -23,9 +27,16 @@ const schemaVersionTable = "fairlead_schema"
 
 // Migrate upgrades the fairlead_* tables to this version's schema. A lock serializes bridges that start together.
 func (s *Store) Migrate(ctx context.Context) error {
-	files, err := fs.Sub(migrations, "migrations")
+	files, err := fs.Sub(migrations, s.migrationDir())
 	if err != nil {
 		return err
+	}
+	if s.isPostgres() {
+		// Agents that enroll with tables in the wrong schema would have to enroll again after the correction.
+		if err := s.checkPostgresSchema(ctx); err != nil {
+			return err
+		}
+		return s.migrate(ctx, files)
 	}
 	if err := s.migrate(ctx, files); err != nil {
 		return err
@@ -49,7 +60,11 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 	defer time.AfterFunc(slowMigrationWarningDelay, func() {
 		s.log.Warn("database migration is still running; large tables can take several minutes", "database", s.address)
 	}).Stop()
-	provider, err := goose.NewProvider(goose.DialectMySQL, db, files,
+	dialect := goose.DialectMySQL
+	if s.isPostgres() {
+		dialect = goose.DialectPostgres
+	}
+	provider, err := goose.NewProvider(dialect, db, files,
 		goose.WithTableName(schemaVersionTable), goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(slog.New(slog.DiscardHandler)))
 	if err != nil {
@@ -81,7 +96,7 @@ func (s *Store) migrate(ctx context.Context, files fs.FS) (err error) {
 			fmt.Errorf("cannot migrate the fairlead_* tables: %w (the schema does not match this version's migrations); "+
 				"revert any manual changes, or restore these tables and %s from a backup", err, schemaVersionTable)}
 	case err != nil:
-		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", err)
+		return fmt.Errorf("cannot migrate the fairlead_* tables: %w", withPostgresFix(err))
 	}
 	for _, r := range results {
 		s.log.Info("migration applied", "migration", r.Source.Path, "duration", r.Duration)
@@ -161,13 +176,19 @@ const (
 // WaitForTemplates waits until Clouddriver has created and fully migrated the templates of its cache tables.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
 	return s.retryUntilReady(ctx,
-		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts)",
+		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts; if it has started, set "+
+			"database.dsn to its jdbcUrl)",
 		s.checkTemplates)
 }
 
 // checkTemplates returns ErrNoTable if Clouddriver has not finished creating and migrating the template tables, from
 // which cache tables are created.
 func (s *Store) checkTemplates(ctx context.Context) error {
+	if s.isPostgres() {
+		if err := s.checkPostgresSchema(ctx); err != nil {
+			return err
+		}
+	}
 	for _, name := range []string{rowTemplateTable, linkTemplateTable} {
 		found, err := s.tableExists(ctx, name)
 		if err != nil {
@@ -178,11 +199,17 @@ func (s *Store) checkTemplates(ctx context.Context) error {
 		}
 	}
 	done, err := s.indexExists(ctx, rowTemplateTable, newestTemplateIndexName)
-	if err == nil && !done {
-		err = fmt.Errorf("table %s is not ready because Clouddriver's migrations are still running: %w", rowTemplateTable,
-			ErrNoTable)
+	switch {
+	case err == nil && !done:
+		return templateNotReadyError(rowTemplateTable)
+	case err == nil && s.isPostgres():
+		return s.checkPostgresTemplates(ctx)
 	}
 	return err
+}
+
+func templateNotReadyError(table string) error {
+	return fmt.Errorf("table %s is not ready because Clouddriver's migrations are still running: %w", table, ErrNoTable)
 }
 
 // permanentError wraps an error that a retry cannot fix.
@@ -231,8 +258,9 @@ func (s *Store) retryUntilReady(ctx context.Context, what string, f func(context
 
 func (s *Store) indexExists(ctx context.Context, table, index string) (bool, error) {
 	var n int
-	err := s.db.QueryRowContext(ctx,
+	err := s.db.QueryRowContext(ctx, s.pick(
 		"SELECT COUNT(*) FROM information_schema.statistics WHERE table_schema = DATABASE() AND table_name = ? AND index_name = ?",
+		"SELECT COUNT(*) FROM pg_indexes WHERE schemaname = current_schema() AND tablename = ? AND indexname = ?"),
 		table, index).Scan(&n)
 	return n > 0, err
 }

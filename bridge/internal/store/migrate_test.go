@@ -70,7 +70,7 @@ func testPermanentMigrationErrors(t *testing.T, d *storetest.DB) {
 // Altering a table with millions of rows takes minutes. The short read timeout stands in for the one-minute timeout of
 // other statements.
 func TestMigrate_IgnoresReadTimeout(t *testing.T) {
-	d := storetest.Start(t).NewDatabase(t)
+	d := storetest.StartMySQL(t).NewDatabase(t)
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestMigrate_IgnoresReadTimeout(t *testing.T) {
 
 // The test simulates a bridge that was interrupted during each migration by running all its statements except the last.
 func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
-	server := storetest.Start(t)
+	server := storetest.StartMySQL(t)
 	d, reference := server.NewDatabase(t), server.NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -19,15 +19,16 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 	if err != nil {
 		return nil, err
 	}
-	var acquired sql.NullInt64
-	if err := conn.QueryRowContext(ctx, "SELECT GET_LOCK("+migrationLockName+", 30)").Scan(&acquired); err != nil {
+	lock := lockMySQLMigrations
+	if s.isPostgres() {
+		lock = lockPostgresMigrations
+	}
+	release, err := lock(ctx, conn)
+	if err != nil {
 		if closeErr := conn.Close(); errorNumber(err) == 0 || IsUnavailable(err) || closeErr != nil {
 			return nil, errors.Join(err, closeErr)
 		}
 		return s.acquireMigrationLease(ctx) // The server does not allow GET_LOCK, so fall back to a lease row.
-	}
-	if acquired.Int64 != 1 {
-		return nil, errors.Join(errMigrationInProgress, conn.Close())
 	}
 	// Migrations run on other connections and can take long. Ping this connection, or the server would close it as
 	// idle.
@@ -48,8 +49,21 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 	return func() error {
 		stop()
 		keepalive.Wait()
-		_, err := conn.ExecContext(ctx, "DO RELEASE_LOCK("+migrationLockName+")")
-		return errors.Join(err, conn.Close())
+		return errors.Join(release(), conn.Close())
+	}, nil
+}
+
+func lockMySQLMigrations(ctx context.Context, conn *sql.Conn) (unlock func() error, err error) {
+	var acquired sql.NullInt64
+	if err := conn.QueryRowContext(ctx, "SELECT GET_LOCK("+migrationLockName+", 30)").Scan(&acquired); err != nil {
+		return nil, err
+	}
+	if acquired.Int64 != 1 {
+		return nil, errMigrationInProgress
+	}
+	return func() error {
+		_, err := conn.ExecContext(context.WithoutCancel(ctx), "DO RELEASE_LOCK("+migrationLockName+")")
+		return err
 	}, nil
 }
 

@@ -16,7 +16,7 @@ var getLockFaults = []storetest.Fault{{Name: "1105 prohibited by pxc_strict_mode
 	{Name: "1235 not supported in a cluster", ErrorNumber: 1235}}
 
 func TestMigrationLock_FallsBackToLease(t *testing.T) {
-	server := storetest.Start(t)
+	server := storetest.StartMySQL(t)
 	for _, fault := range getLockFaults {
 		t.Run(fault.Name, func(t *testing.T) {
 			proxy := server.NewDatabase(t).NewFaultProxy(t)

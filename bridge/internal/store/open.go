@@ -10,18 +10,21 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
 // Options configures the store's database connection.
 type Options struct {
-	// DSN is the data source name in go-sql-driver/mysql format. It supports one extra parameter, caFile: a file with
-	// the only CAs that may sign the server's certificate. The file is reloaded when it changes.
+	// DSN is the data source name in go-sql-driver/mysql format, or a postgres:// URL, as package dsn returns them. It
+	// supports one extra parameter, caFile: a file with the only CAs that may sign the server's certificate. The file
+	// is reloaded when it changes.
 	DSN string
 	// Password is called for each new connection, because the password may change. If it is nil or returns "", the
 	// DSN's password is used.
@@ -33,8 +36,9 @@ type Options struct {
 
 // Store is the bridge's database. It is safe for concurrent use.
 type Store struct {
-	db  retryingDB
-	log *slog.Logger
+	db      retryingDB
+	log     *slog.Logger
+	dialect cats.Dialect
 	// host and address identify the database, without user and password.
 	host, address string
 	maxIdleConns  int
@@ -43,6 +47,7 @@ type Store struct {
 	// isMySQL is true for MySQL and false for MariaDB. Migrate sets it.
 	isMySQL        atomic.Bool
 	privilegeCache privilegeCache
+	armoryActivity tableActivity
 }
 
 // lockWaitSeconds bounds how long a statement waits for a row lock. An attach waits for the transactions that hold the
@@ -59,8 +64,19 @@ const (
 	idleConnTimeout    = 10 * time.Second
 )
 
+// defaultConnectTimeout applies if the DSN sets no timeout for connecting.
+const defaultConnectTimeout = 5 * time.Second
+
 // Open validates the options and returns a store. It does not connect.
 func Open(opts Options) (*Store, error) {
+	// A MySQL DSN of the user "postgres" can have the same prefix, but has its address in parentheses.
+	if strings.HasPrefix(opts.DSN, "postgres://") && !strings.Contains(opts.DSN, ")/") {
+		return openPostgres(opts)
+	}
+	return openMySQL(opts)
+}
+
+func openMySQL(opts Options) (*Store, error) {
 	cfg, err := mysql.ParseDSN(opts.DSN)
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
@@ -87,7 +103,7 @@ func Open(opts Options) (*Store, error) {
 	// connection, which looks like a network failure.
 	cfg.MaxAllowedPacket = 0
 	if cfg.Timeout == 0 {
-		cfg.Timeout = 5 * time.Second
+		cfg.Timeout = defaultConnectTimeout
 	}
 	if cfg.ReadTimeout == 0 {
 		cfg.ReadTimeout = time.Minute
@@ -114,7 +130,12 @@ func Open(opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("database DSN: %w", err)
 	}
-	db := sql.OpenDB(readCommittedConnector{inner})
+	return newStore(opts, readCommittedConnector{inner}, readCommittedConnector{migrationConnector}, cfg.Addr,
+		cfg.DBName), nil
+}
+
+func newStore(opts Options, connector, migrationConnector driver.Connector, host, database string) *Store {
+	db := sql.OpenDB(connector)
 	limit := opts.MaxConnections
 	if limit == 0 {
 		limit = 16
@@ -123,12 +144,10 @@ func Open(opts Options) (*Store, error) {
 	db.SetMaxIdleConns(limit)
 	db.SetConnMaxIdleTime(idleConnTimeout)
 	db.SetConnMaxLifetime(30 * time.Minute)
-	return &Store{db: retryingDB{db}, log: opts.Log, host: cfg.Addr, address: cfg.Addr + "/" + cfg.DBName,
-			maxIdleConns:       limit,
-			migrationConnector: readCommittedConnector{migrationConnector},
-			privilegeCache: privilegeCache{lock: make(chan struct{},
-				1)}},
-		nil
+	return &Store{
+		db: retryingDB{db}, log: opts.Log, host: host, address: host + "/" + database, maxIdleConns: limit,
+		migrationConnector: migrationConnector, privilegeCache: privilegeCache{lock: make(chan struct{}, 1)},
+	}
 }
 
 // caFileParam is the DSN parameter that the store handles instead of the driver.

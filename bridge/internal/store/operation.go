@@ -58,6 +58,7 @@ func TruncateExecutionHeader(execution string) string {
 // PutOperations stores operations. For an existing operation it updates the agent, timings and outcome, and keeps the
 // start time.
 func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
+	list = upsertable(s, list, func(o Operation) []string { return []string{o.ID} })
 	for len(list) > 0 {
 		n := min(len(list), maxStatementRows)
 		args := make([]any, 0, 22*n)
@@ -285,8 +286,9 @@ func (s *Store) SetOperationMode(ctx context.Context, pattern, mode string) erro
 	if mode == "" {
 		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_mode WHERE pattern = ?`, pattern)
 	} else {
+		existing := s.existingRow("fairlead_mode")
 		_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_mode (pattern, mode, since) VALUES (?, ?, `+nowExpression+`)
- ON DUPLICATE KEY UPDATE since = IF(mode = VALUES(mode), since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
+ ON DUPLICATE KEY UPDATE since = IF(`+existing+`mode = VALUES(mode), `+existing+`since, VALUES(since)), mode = VALUES(mode)`, pattern, mode)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot set operation mode: %w", err)

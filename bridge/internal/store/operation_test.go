@@ -82,6 +82,7 @@ func testOperationFilters(t *testing.T, d *storetest.DB) {
 }
 
 func testExecutionFilterUsesIndex(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "an index hint; testPostgresQueryPlans checks the plan there")
 	const executions, tasks = 500, 4
 	s := d.Open(t)
 	var list []store.Operation

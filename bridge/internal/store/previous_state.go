@@ -43,6 +43,8 @@ var (
 		text: `INSERT INTO {table} (id, account, part, grp, writer, pending, size, sealed, created)
  VALUES {list} ON DUPLICATE KEY UPDATE size = IF(writer = VALUES(writer), VALUES(size), size),
  sealed = IF(writer = VALUES(writer), VALUES(sealed), sealed)`,
+		postgresText: `INSERT INTO {table} AS t (id, account, part, grp, writer, pending, size, sealed, created) VALUES {list}
+ ON CONFLICT (id, account, part) DO UPDATE SET size = excluded.size, sealed = excluded.sealed WHERE t.writer = excluded.writer`,
 	}
 	previousStatesStmt = statement{
 		name: "previous states", indexName: "PRIMARY",
@@ -64,7 +66,8 @@ var (
 	}
 	deletePreviousStatesStmt = statement{
 		name: "delete previous states", indexName: "pending_grp_idx",
-		text: `DELETE FROM fairlead_group_previous WHERE pending IN (0, 1) AND grp = ?`,
+		text:         `DELETE FROM fairlead_group_previous WHERE pending IN (0, 1) AND grp = ?`,
+		postgresText: `DELETE FROM fairlead_group_previous WHERE pending IN (FALSE, TRUE) AND grp = ?`,
 	}
 	previousStatePageStmt = statement{
 		name: "page of previous states", indexName: "PRIMARY",
@@ -90,14 +93,14 @@ func (p PreviousState) SecretName() string {
 
 // PutPreviousStates stores rows with one statement. It keeps an existing row of another writer.
 func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) error {
+	states = upsertable(s, states, func(p PreviousState) []string { return []string{p.SecretName()} })
 	var args []any
 	for _, p := range states {
 		args = append(args, p.RolloutID, p.Account, int(p.Part), p.Group, p.Writer, p.RollbackPending,
 			len(p.Encrypted)+previousStateRowOverhead, p.Encrypted)
 	}
-	_, err := s.db.ExecContext(ctx,
-		putPreviousStatesStmt.render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)),
-		args...)
+	_, err := s.db.ExecContext(ctx, putPreviousStatesStmt.in(s.dialect).
+		render("fairlead_group_previous", "(?,?,?,?,?,?,?,?,"+nowExpression+")", len(states)), args...)
 	if err != nil {
 		return fmt.Errorf("cannot store the previous state: %w", err)
 	}
@@ -150,8 +153,8 @@ func (s *Store) PrunePreviousStates(ctx context.Context, minAge, maxAge time.Dur
 
 // deletePreviousStates deletes the rows of a group. The statement names both values of pending, so that it uses the
 // index pending_grp_idx.
-func deletePreviousStates(ctx context.Context, tx *sql.Tx, group string) error {
-	_, err := tx.ExecContext(ctx, deletePreviousStatesStmt.text, group)
+func (s *Store) deletePreviousStates(ctx context.Context, tx *sql.Tx, group string) error {
+	_, err := tx.ExecContext(ctx, deletePreviousStatesStmt.in(s.dialect).text, group)
 	return err
 }
 

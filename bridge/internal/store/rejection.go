@@ -36,14 +36,17 @@ func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
 
 // PutRejections stores rejections.
 func (s *Store) PutRejections(ctx context.Context, list []Rejection) error {
+	list = upsertable(s, list, func(r Rejection) []string { return []string{r.Bridge, r.Identity, r.Account} })
 	for part := range slices.Chunk(list, maxStatementRows) {
 		args := make([]any, 0, 6*len(part))
 		for _, r := range part {
 			args = append(args, r.Bridge, r.Identity, r.Account, r.Agent, r.Reason, r.RejectedAt)
 		}
 		if _, err := s.db.ExecContext(ctx,
-			`REPLACE INTO fairlead_refused (bridge, identity, account, agent, reason, since) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, ?)`, len(part))[2:], args...); err != nil {
+			s.pick("REPLACE", "INSERT")+` INTO fairlead_refused (bridge, identity, account, agent, reason, since) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, ?)`, len(part))[2:]+
+				s.pick("", ` ON CONFLICT (bridge, identity, account) DO UPDATE SET agent = excluded.agent,
+ reason = excluded.reason, since = excluded.since`), args...); err != nil {
 			return fmt.Errorf("cannot store rejected accounts: %w", err)
 		}
 	}

@@ -21,10 +21,13 @@ var (
 		text: `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
  JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending = 1 AND c.state <> 'running'
  ORDER BY c.began DESC LIMIT ?`,
+		postgresText: `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
+ JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending AND c.state <> 'running' ORDER BY c.began DESC LIMIT ?`,
 	}
 	clearPendingRollbackStmt = statement{
 		name: "clear pending rollback", indexName: "PRIMARY",
-		text: `UPDATE fairlead_group_previous SET pending = 0 WHERE id = ? AND account = ''`,
+		text:         `UPDATE fairlead_group_previous SET pending = 0 WHERE id = ? AND account = ''`,
+		postgresText: `UPDATE fairlead_group_previous SET pending = FALSE WHERE id = ? AND account = ''`,
 	}
 	abandonedRollbacksStmt = statement{
 		name: "abandoned rollbacks", indexName: "state_seen_idx",
@@ -44,7 +47,7 @@ var (
 // PendingRollbacks returns the rollouts that have ended or were interrupted, and whose PreviousState still has
 // RollbackPending. It returns no plans. The query uses the index pending_grp_idx.
 func (s *Store) PendingRollbacks(ctx context.Context) (list []Rollout, err error) {
-	err = s.eachRow(ctx, pendingRollbacksStmt.text, []any{maxStatementRows}, func(rows *sql.Rows) error {
+	err = s.eachRow(ctx, pendingRollbacksStmt.in(s.dialect).text, []any{maxStatementRows}, func(rows *sql.Rows) error {
 		var r Rollout
 		err := rows.Scan(&r.ID, &r.Group, &r.State)
 		list = append(list, r)
@@ -58,7 +61,7 @@ func (s *Store) PendingRollbacks(ctx context.Context) (list []Rollout, err error
 
 // ClearPendingRollback records that a rollout needs no automatic rollback, or that its rollback is in the journal.
 func (s *Store) ClearPendingRollback(ctx context.Context, id string) error {
-	_, err := s.db.ExecContext(ctx, clearPendingRollbackStmt.text, id)
+	_, err := s.db.ExecContext(ctx, clearPendingRollbackStmt.in(s.dialect).text, id)
 	if err != nil {
 		return fmt.Errorf("cannot update the rollback of rollout %s: %w", id, err)
 	}

@@ -101,6 +101,7 @@ func (s *Store) RecordTaskPolls(ctx context.Context, tasks []string) error {
 	insert := statement{
 		text: `INSERT INTO {table} (task, polled) VALUES {list} ON DUPLICATE KEY UPDATE polled = VALUES(polled)`,
 	}
+	tasks = upsertable(s, tasks, func(task string) []string { return []string{task} })
 	// Sort the tasks, so that two bridges lock the rows in the same order.
 	for batch := range slices.Chunk(slices.Sorted(slices.Values(tasks)), maxStatementRows) {
 		var args []any

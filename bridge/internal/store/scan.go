@@ -62,7 +62,8 @@ func (s *Store) ClouddriverAccounts(ctx context.Context, after string, limit int
 func (s *Store) IsClouddriverAccountDeleted(ctx context.Context, name string) (bool, error) {
 	var deleted int
 	err := s.db.QueryRowContext(ctx,
-		`SELECT COALESCE(is_deleted, 0) + 0 FROM accounts_history WHERE id = ? AND BINARY id = ? ORDER BY version DESC LIMIT 1`, name, name).Scan(&deleted)
+		`SELECT `+s.pick("COALESCE(is_deleted, 0) + 0", "COALESCE(is_deleted::int, 0)")+
+			` FROM accounts_history WHERE id = ? AND BINARY id = ? ORDER BY version DESC LIMIT 1`, name, name).Scan(&deleted)
 	if errors.Is(err, sql.ErrNoRows) || IsNoTable(err) {
 		return false, nil
 	}
@@ -83,8 +84,9 @@ type ScanResult struct {
 // AcquireScanLease acquires or renews the lease for scanning a source. It reports false if another bridge holds the
 // lease.
 func (s *Store) AcquireScanLease(ctx context.Context, source, bridge string, ttlMillis int64) (bool, error) {
-	if _, err := s.db.ExecContext(ctx,
+	if _, err := s.db.ExecContext(ctx, s.pick(
 		`INSERT IGNORE INTO fairlead_scan (source, bridge, until, at, found) VALUES (?, '', 0, 0, '')`,
+		`INSERT INTO fairlead_scan (source, bridge, until, at, found) VALUES (?, '', 0, 0, '') ON CONFLICT DO NOTHING`),
 		source); err != nil {
 		return false, fmt.Errorf("cannot acquire the account scan lease: %w", err)
 	}

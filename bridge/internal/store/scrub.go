@@ -48,7 +48,7 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 			// Cap the saved position at the current time. Otherwise a row with a future start time would cause later
 			// rows to be skipped.
 			_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_scrub (id, started) VALUES (1, LEAST(?, `+nowExpression+`))
- ON DUPLICATE KEY UPDATE started = GREATEST(started, VALUES(started))`, after.StartedAt)
+ ON DUPLICATE KEY UPDATE started = GREATEST(`+s.existingRow("fairlead_scrub")+`started, VALUES(started))`, after.StartedAt)
 		}
 	}
 	if err != nil {

@@ -13,6 +13,8 @@ type statement struct {
 	// usesCoveringIndex is true if the statement reads only the index.
 	usesCoveringIndex bool
 	text              string
+	// postgresText replaces text on PostgreSQL, if translate cannot convert text.
+	postgresText string
 }
 
 // render returns the SQL for a table, with item repeated n times as the list.
@@ -26,7 +28,7 @@ func (s statement) render(table, item string, n int) string {
 	return strings.ReplaceAll(text, "{union}", strings.Repeat(" UNION ALL "+item, n))
 }
 
-// quoteIdentifier quotes a table name for MySQL. Names come from cats.TableName, and contain only letters, digits and
+// quoteIdentifier quotes a table name. Names come from cats.TableName, and contain only letters, digits and
 // underscores.
 func quoteIdentifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
@@ -101,18 +103,21 @@ var (
 		indexName:         "agent_body_hash_idx",
 		usesCoveringIndex: true,
 		text:              `SELECT CAST(agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(LEFT(body_hash, 16), 16, 10) AS UNSIGNED)) FROM {table} WHERE agent IN ({list}) GROUP BY exact_agent`,
+		postgresText:      postgresDigestSQL("agent", postgresRowHashExpression),
 	}
 	linkDigestsStmt = statement{
 		name:              "digest of links",
 		indexName:         "rel_agent_idx",
 		usesCoveringIndex: true,
 		text:              `SELECT CAST(rel_agent AS BINARY) AS exact_agent, COUNT(*), BIT_XOR(CAST(CONV(RIGHT(uuid, 12), 32, 10) AS UNSIGNED)) FROM {table} WHERE rel_agent IN ({list}) GROUP BY exact_agent`,
+		postgresText:      postgresDigestSQL("rel_agent", postgresLinkHashExpression()),
 	}
 	rowEntriesStmt = statement{
 		// The query also hashes each body, to detect an edited body that no longer matches its stored hash.
-		name:      "entries of rows",
-		indexName: "agent_body_hash_idx",
-		text:      `SELECT id, IF(body_hash = SHA2(body, 256), LEFT(body_hash, 16), '') FROM {table} WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY)`,
+		name:         "entries of rows",
+		indexName:    "agent_body_hash_idx",
+		text:         `SELECT id, IF(body_hash = SHA2(body, 256), LEFT(body_hash, 16), '') FROM {table} WHERE agent = ? AND CAST(agent AS BINARY) = CAST(? AS BINARY)`,
+		postgresText: `SELECT id, IF(body_hash = encode(sha256(convert_to(body, 'UTF8')), 'hex'), LEFT(body_hash, 16), '') FROM {table} WHERE agent IN (?, ?)`,
 	}
 	linkEntriesStmt = statement{
 		name:      "entries of links",
@@ -124,36 +129,41 @@ var (
 		indexName:         "agent_body_hash_idx",
 		usesCoveringIndex: true,
 		text:              `SELECT id, agent FROM {table} WHERE agent LIKE ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		postgresText:      `SELECT id, agent FROM {table} WHERE ` + postgresPrefixCondition("agent") + ` AND agent LIKE ? LIMIT ?`,
 	}
 	accountLinksStmt = statement{
-		name:      "links of an account",
-		indexName: "rel_agent_idx",
-		text:      `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		name:         "links of an account",
+		indexName:    "rel_agent_idx",
+		text:         `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		postgresText: `SELECT uuid, id FROM {table} WHERE ` + postgresPrefixCondition("rel_agent") + ` AND rel_agent LIKE ? LIMIT ?`,
 	}
 	// For listAgentsStmt, the server reads one index entry for each distinct caching agent name, so the cost does not
 	// depend on the number of rows.
 	listAgentsStmt = statement{
 		name: "agents with rows", indexName: "agent_body_hash_idx", usesCoveringIndex: true,
-		text: `SELECT DISTINCT agent FROM {table}`,
+		text: `SELECT DISTINCT agent FROM {table}`, postgresText: postgresDistinctSQL("agent"),
 	}
 	listRelAgentsStmt = statement{
 		name: "agents with links", indexName: "rel_agent_idx", usesCoveringIndex: true,
-		text: `SELECT DISTINCT rel_agent FROM {table}`,
+		text: `SELECT DISTINCT rel_agent FROM {table}`, postgresText: postgresDistinctSQL("rel_agent"),
 	}
 	linkTypesStmt = statement{
 		name: "types linked to", indexName: "rel_type_idx", usesCoveringIndex: true,
-		text: `SELECT DISTINCT rel_type FROM {table} WHERE rel_type IS NOT NULL`,
+		text:         `SELECT DISTINCT rel_type FROM {table} WHERE rel_type IS NOT NULL`,
+		postgresText: postgresDistinctSQL("rel_type"),
 	}
 	otherAgentRowsStmt = statement{
 		name:              "rows of an account's other agents",
 		indexName:         "agent_body_hash_idx",
 		usesCoveringIndex: true,
 		text:              `SELECT id, agent FROM {table} WHERE agent LIKE ? AND agent <> ? AND CAST(agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		postgresText:      `SELECT id, agent FROM {table} WHERE ` + postgresPrefixCondition("agent") + ` AND agent <> ? AND agent LIKE ? LIMIT ?`,
 	}
 	otherAgentLinksStmt = statement{
-		name:      "links of an account's other agents",
-		indexName: "rel_agent_idx",
-		text:      `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND rel_agent <> ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		name:         "links of an account's other agents",
+		indexName:    "rel_agent_idx",
+		text:         `SELECT uuid, id FROM {table} WHERE rel_agent LIKE ? AND rel_agent <> ? AND CAST(rel_agent AS BINARY) LIKE CAST(? AS BINARY) LIMIT ?`,
+		postgresText: `SELECT uuid, id FROM {table} WHERE ` + postgresPrefixCondition("rel_agent") + ` AND rel_agent <> ? AND rel_agent LIKE ? LIMIT ?`,
 	}
 	accountRevisionsStmt = statement{
 		name: "revisions of accounts", indexName: "name_revision_idx", usesCoveringIndex: true,

@@ -15,6 +15,7 @@ import (
 // testQueryPlans checks the query plan of every frequently run statement, on tables that are large enough to matter to
 // the optimizer.
 func testQueryPlans(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "the format of plans; testPostgresQueryPlans checks them there")
 	s := d.Open(t)
 	if err := s.EnsureTables(t.Context(), "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
 		t.Fatal(err)
@@ -102,6 +103,7 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.PlanCase) {
 // testQueryPlansWithOtherCollation repeats testQueryPlans with a collation other than utf8mb4_unicode_ci, as MySQL 8
 // uses by default.
 func testQueryPlansWithOtherCollation(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "collations")
 	for _, template := range []string{"cats_v1_resource_template", "cats_v1_rel_template"} {
 		d.Exec(t, "ALTER TABLE "+template+" CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci")
 	}
@@ -110,6 +112,7 @@ func testQueryPlansWithOtherCollation(t *testing.T, d *storetest.DB) {
 
 // testCollationOrder compares the order in which rows are written with the server's order.
 func testCollationOrder(t *testing.T, d *storetest.DB) {
+	d.RequireMySQL(t, "collations")
 	checkSortOrder(t, d, "utf8mb4_unicode_ci", func(rune) bool { return true })
 	// Later Unicode versions differ only in characters that do not occur in names.
 	newerCollation := "utf8mb4_0900_ai_ci"

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
@@ -39,6 +39,11 @@ func TestStore_WithRealServer(t *testing.T) {
 		"operations are stored, listed and pruned":                          testOperationHistory,
 		"operations are filtered by execution, application and group":       testOperationFilters,
 		"the execution filter uses its index":                               testExecutionFilterUsesIndex,
+		"every method has valid SQL":                                        testEveryMethod,
+		"an upsert can have a key twice":                                    testRepeatedKeys,
+		"a NUL byte does not fail a batch":                                  testNULInBatch,
+		"digests survive foreign rows":                                      testDigests,
+		"an account is in one wave at a time":                               testWaveClaims,
 		"freezes expire and replace each other":                             testFreezes,
 		"desired state is stored, re-encrypted and pruned":                  testGroupObjects,
 		"previous states keep their first writer":                           testPreviousStateWriters,
@@ -71,20 +76,17 @@ func TestStore_WithRealServer(t *testing.T) {
 }
 
 func testPasswordRotation(t *testing.T, d *storetest.DB) {
-	cfg, err := mysql.ParseDSN(d.RestrictedDSN(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	validPassword, password, readErr := cfg.Passwd, "former", error(nil)
-	cfg.Passwd = ""
-	s, err := store.Open(store.Options{DSN: cfg.FormatDSN(), Password: func() (string, error) {
+	restricted := d.RestrictedDSN(t)
+	validPassword, password, readErr := dsn.Password(restricted), "former", error(nil)
+	restricted = strings.Replace(restricted, ":"+validPassword, "", 1)
+	s, err := store.Open(store.Options{DSN: restricted, Password: func() (string, error) {
 		return password, readErr
 	}, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if err := s.Ping(t.Context()); err == nil || !strings.Contains(err.Error(), "Access denied") {
+	if err := s.Ping(t.Context()); !store.IsAccessDenied(err) {
 		t.Errorf("old password: got %v, want access denied", err)
 	}
 	readErr = errors.New("no such file")
@@ -113,8 +115,8 @@ func testConcurrentMigrations(t *testing.T, d *storetest.DB) {
 		})
 	}
 	wg.Wait()
-	if n := d.CountRows(t, "fairlead_schema", "version_id = 1"); n != 1 {
-		t.Errorf("migration 1 is recorded %d times", n)
+	if n := d.CountRows(t, "fairlead_schema", "version_id = 35"); n != 1 {
+		t.Errorf("migration 35 is recorded %d times", n)
 	}
 	if tables := d.QueryStrings(t,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name NOT LIKE 'fairlead\_%' AND table_name NOT LIKE 'cats\_%'`); len(tables) > 0 {
@@ -364,7 +366,7 @@ func testWaitForTemplates(t *testing.T, d *storetest.DB) {
 	}
 	// Clouddriver creates the templates with their initial columns, and adds the others in later migrations.
 	d.Exec(t, "RENAME TABLE elsewhere TO cats_v1_rel_template")
-	d.Exec(t, "ALTER TABLE cats_v1_resource_template DROP INDEX application_idx")
+	d.Exec(t, d.Pick("ALTER TABLE cats_v1_resource_template DROP INDEX application_idx", "DROP INDEX application_idx"))
 	shortCtx, cancel = context.WithTimeout(t.Context(), 400*time.Millisecond)
 	defer cancel()
 	if err := s.WaitForTemplates(shortCtx); !errors.Is(err, context.DeadlineExceeded) {

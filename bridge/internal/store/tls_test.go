@@ -63,7 +63,7 @@ func TestOpen_ReloadsCAFile(t *testing.T) {
 	}
 	ca, certificate, key := newTestCA(t)
 	otherCA, _, _ := newTestCA(t)
-	d := storetest.Start(t, "--ssl-cert="+write("server.pem", certificate),
+	d := storetest.StartMySQL(t, "--ssl-cert="+write("server.pem", certificate),
 		"--ssl-key="+write("server.key", key)).NewDatabase(t)
 	file := write("ca.pem", otherCA)
 	cfg, err := config.LoadDatabase("", func(name string) (string, bool) {

@@ -82,7 +82,7 @@ const (
 func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent string) (result RedeemResult,
 	err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
-		result, err = redeemToken(ctx, tx, id, key, agent)
+		result, err = s.redeemToken(ctx, tx, id, key, agent)
 		return err
 	})
 	if err != nil {
@@ -91,7 +91,8 @@ func (s *Store) RedeemToken(ctx context.Context, id string, key [32]byte, agent 
 	return result, nil
 }
 
-func redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent string) (RedeemResult, error) {
+func (s *Store) redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte,
+	agent string) (RedeemResult, error) {
 	var maxUses, revoked, useCount, keyMatches int64
 	var expired bool
 	err := tx.QueryRowContext(ctx, `SELECT uses, revoked, expires <> 0 AND expires <= `+nowExpression+
@@ -105,7 +106,8 @@ func redeemToken(ctx context.Context, tx *sql.Tx, id string, key [32]byte, agent
 		return RedeemRevoked, nil
 	}
 	err = tx.QueryRowContext(ctx,
-		`SELECT COUNT(*), COALESCE(SUM(public_key = ?), 0) FROM fairlead_token_use WHERE token = ?`, key[:],
+		`SELECT COUNT(*), `+s.pick("COALESCE(SUM(public_key = ?), 0)", "COUNT(*) FILTER (WHERE public_key = ?)")+
+			` FROM fairlead_token_use WHERE token = ?`, key[:],
 		id).Scan(&useCount, &keyMatches)
 	switch {
 	case err != nil:

@@ -20,7 +20,7 @@ func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer in
 	if err != nil && !IsNoTable(err) && !errors.Is(err, sql.ErrNoRows) {
 		return nil, 0, fmt.Errorf("cannot read the schema version: %w", err)
 	}
-	all, err := fs.Glob(migrations, "migrations/*.sql")
+	all, err := fs.Glob(migrations, s.migrationDir()+"/*.sql")
 	if err != nil {
 		return nil, 0, err
 	}

@@ -24,13 +24,14 @@ type LogicalIDFilter struct {
 // LogicalIDs lists the distinct IDs that match filter, in the table's order. It uses the primary key. A missing table
 // counts as empty.
 func (s *Store) LogicalIDs(ctx context.Context, filter LogicalIDFilter) ([]string, error) {
-	text, args := "SELECT DISTINCT id FROM "+quoteIdentifier(filter.Table)+" WHERE id LIKE ?",
+	matches := s.pick("id LIKE ?", "id ILIKE ?")
+	text, args := "SELECT DISTINCT id FROM "+quoteIdentifier(filter.Table)+" WHERE "+matches,
 		[]any{likePrefix(filter.Prefix)}
 	if filter.Substring != "" {
-		text, args = text+" AND id LIKE ?", append(args, likePrefix(filter.Prefix)+likePrefix(filter.Substring))
+		text, args = text+" AND "+matches, append(args, likePrefix(filter.Prefix)+likePrefix(filter.Substring))
 	}
 	if filter.Account != "" {
-		selector := newAccountSelector(filter.Table, filter.Account, "")
+		selector := s.newAccountSelector(filter.Table, filter.Account, "")
 		text, args = text+" AND agent LIKE ?"+selector.condition, append(append(args, selector.pattern),
 			selector.args...)
 	}

@@ -41,13 +41,12 @@ func (s *Store) CreateWave(ctx context.Context, actor string, patterns []string)
 	if err != nil {
 		return 0, err
 	}
-	result, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`,
-		actor, string(text))
+	id, err := s.insertReturningID(ctx,
+		`INSERT INTO fairlead_wave (actor, patterns, created) VALUES (?, ?, `+nowExpression+`)`, actor, string(text))
 	if err != nil {
 		return 0, fmt.Errorf("cannot create wave: %w", err)
 	}
-	id, err := result.LastInsertId()
-	return uint64(id), err
+	return uint64(id), nil
 }
 
 // FindOpenWave returns the ID of the latest wave that has these patterns and at least one account that was not rolled
@@ -72,11 +71,13 @@ func (s *Store) FindOpenWave(ctx context.Context, patterns []string) (id uint64,
 // account first, the returned row belongs to that wave.
 func (s *Store) ClaimWaveAccount(ctx context.Context, a WaveAccount) (claim WaveAccount, err error) {
 	_, err = s.db.ExecContext(ctx, `INSERT INTO fairlead_wave_account (wave, account, held, intent, prepared, revision, note, changed) VALUES (?, ?, ?, ?, ?, 0, '', `+nowExpression+`)
- ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
+ `+s.pick(`ON DUPLICATE KEY UPDATE intent = IF(held IS NULL AND wave = VALUES(wave), VALUES(intent), intent), prepared = IF(held IS NULL AND wave = VALUES(wave), VALUES(prepared), prepared),
  revision = IF(held IS NULL AND wave = VALUES(wave), 0, revision), note = IF(held IS NULL AND wave = VALUES(wave), '', note), held = IF(wave = VALUES(wave), VALUES(held), held)`,
+		`ON CONFLICT (wave, account) DO UPDATE SET intent = excluded.intent, prepared = excluded.prepared, revision = 0, note = '',
+ held = excluded.held WHERE fairlead_wave_account.held IS NULL`),
 		a.WaveID, a.Account, a.Account, a.PlannedAction, a.CachingSuspended)
 	// Ignore a duplicate key. It means that the account was rolled back from this wave and now belongs to another wave.
-	if err != nil && errorNumber(err) != errDuplicateEntry {
+	if err != nil && !isDuplicateKey(err) {
 		return claim, fmt.Errorf("account %q of wave %d: %w", a.Account, a.WaveID, err)
 	}
 	list, err := s.queryWaveAccounts(ctx, `held = ?`, a.Account)

@@ -49,7 +49,7 @@ func TestService_MetadataChangeKeepsTimer(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
-	due := d.QueryStrings(t, `SELECT CAST(due AS CHAR) FROM fairlead_dynamic`)[0]
+	due := d.QueryStrings(t, `SELECT due FROM fairlead_dynamic`)[0]
 	if _, err := s.Transition(t.Context(), ChangeRequest{Actor: "somebody"}, "prod", Activate, "eu"); err != nil {
 		t.Fatal(err)
 	}

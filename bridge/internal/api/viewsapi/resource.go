@@ -62,7 +62,7 @@ func (v *ApplicationsHandler) GetResource(ctx context.Context,
 }
 
 func (v *ApplicationsHandler) readRow(ctx context.Context, account string, key cats.Key) (store.RowBody, error) {
-	if id, err := key.ID(account); err == nil { // A resource whose ID is too long has no row.
+	if id, err := v.Dialect.ID(key, account); err == nil { // A resource whose ID is too long has no row.
 		rows, err := v.Cache.RowBodies(ctx, v.tableName(key.Type, false), []string{id})
 		if err != nil {
 			return store.RowBody{}, respond.Unavailable(err)

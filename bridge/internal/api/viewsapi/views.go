@@ -59,14 +59,16 @@ type ApplicationsHandler struct {
 	Cache CacheReader
 	// TableNamespace is Clouddriver's sql.table-namespace.
 	TableNamespace string
-	Index          *inventory.Index
+	// Dialect is the kind of Clouddriver's database.
+	Dialect cats.Dialect
+	Index   *inventory.Index
 	// Staleness returns which of an account's rows may be outdated.
 	Staleness func(account string) inventory.Staleness
 	Policy    readiness.PolicyFunc
 }
 
 func (v *ApplicationsHandler) tableName(t cats.Type, links bool) string {
-	return cats.TableName(v.TableNamespace, t, links)
+	return v.Dialect.TableName(v.TableNamespace, t, links)
 }
 
 // applicationID returns the ID of an application's rows. It ignores the error for an overlong ID, because such an

@@ -34,7 +34,7 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	v := &viewsapi.ApplicationsHandler{Cache: s}
+	v := &viewsapi.ApplicationsHandler{Cache: s, Dialect: s.Dialect()}
 	list := func(r *adminv1.ListApplicationsRequest) string {
 		t.Helper()
 		resp, err := v.ListApplications(t.Context(), connect.NewRequest(r))

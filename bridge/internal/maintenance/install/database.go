@@ -6,8 +6,6 @@ import (
 	"path"
 	"strings"
 
-	"github.com/go-sql-driver/mysql"
-
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 )
 
@@ -71,8 +69,7 @@ func (p *plan) resolveDatabase() error {
 	return p.checkDatabaseHost()
 }
 
-// checkSQLCache returns an error if Clouddriver does not keep its cache in MySQL or MariaDB, the only databases that
-// bridges can write to.
+// checkSQLCache returns an error if Clouddriver does not keep its cache in an SQL database.
 func (p *plan) checkSQLCache() error {
 	c := p.clouddriverConfig
 	if c == nil {
@@ -84,17 +81,12 @@ func (p *plan) checkSQLCache() error {
 		}
 		if len(c.keysWithPrefix("spring.cloud.config")) == 0 {
 			return fmt.Errorf("the Clouddriver in %s keeps its cache in Redis (sql.enabled and sql.cache.enabled are not "+
-				"both true), but Fairlead requires MySQL or MariaDB; move the cache first: %s", p.configSource, sqlGuideURL)
+				"both true), but Fairlead requires MySQL, MariaDB or PostgreSQL; move the cache first: %s", p.configSource, sqlGuideURL)
 		}
 		if p.DatabaseDSN == "" {
 			return invalidOptionf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
 				"server; pass --database-dsn %s", dsnFormat)
 		}
-	}
-	// Ignore unresolvable placeholders in the URL here. resolveDSN reports them if it needs the URL.
-	if url := c.ignoringErrors().get(c.defaultPoolPrefix() + ".jdbcUrl"); strings.Contains(url.text, ":postgresql:") {
-		return fmt.Errorf("the Clouddriver in %s uses PostgreSQL (%s), but Fairlead requires MySQL or MariaDB; "+
-			"move the cache first: %s", p.configSource, url.origin, sqlGuideURL)
 	}
 	return nil
 }
@@ -117,11 +109,24 @@ func (c *springConfig) defaultPoolPrefix() string {
 
 // databaseUserPrefix returns the prefix of the Clouddriver settings that define the database user for the bridges. It
 // prefers Clouddriver's migration user (sql.migration), because bridges need permission to create tables.
+//
+// On PostgreSQL, it returns the pool of the cache instead. That pool's user creates the cache tables, and so is the
+// only one who is certain to have access to them.
 func (c *springConfig) databaseUserPrefix() string {
+	if c.usesPostgres() {
+		return c.defaultPoolPrefix()
+	}
 	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {
 		return "sql.migration"
 	}
 	return c.defaultPoolPrefix()
+}
+
+// usesPostgres reports whether Clouddriver's cache is in PostgreSQL.
+func (c *springConfig) usesPostgres() bool {
+	// Ignore unresolvable placeholders in the URL here. resolveDSN reports them if it needs the URL.
+	c, pool := c.ignoringErrors(), c.defaultPoolPrefix()
+	return dsn.IsPostgres(c.get(pool+".jdbcUrl").text) || strings.EqualFold(c.get(pool+".dialect").text, "POSTGRES")
 }
 
 // isEncrypted reports whether a value refers to one of Spinnaker's secret engines, such as S3 or Vault.
@@ -174,20 +179,22 @@ func (p *plan) resolvePassword() (err error) {
 }
 
 func dsnUser(text string) string {
-	user, _, _ := strings.Cut(text, "@tcp(")
-	return user
+	if connection, err := dsn.Parse(text, dsn.Settings{}); err == nil {
+		return connection.User
+	}
+	return ""
 }
 
 // clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
 func (p *plan) clouddriverPassword() (springProperty, error) {
 	user := dsnUser(p.database.dsn)
 	for _, account := range []string{p.clouddriverConfig.databaseUserPrefix(),
-		p.clouddriverConfig.defaultPoolPrefix()} {
+		p.clouddriverConfig.defaultPoolPrefix(), "sql.migration"} {
 		// Ignore unresolvable placeholders in the URL, which is not needed if the user passed --database-dsn.
 		c := p.clouddriverConfig.ignoringErrors()
 		configuredUser, urlPassword := c.get(account+".user").text, ""
 		if url, err := dsn.Parse(c.get(account+".jdbcUrl").text, dsn.Settings{User: configuredUser}); err == nil {
-			configuredUser, urlPassword = url.Config.User, url.Config.Passwd
+			configuredUser, urlPassword = url.User, url.Password
 		}
 		if configuredUser != user {
 			continue
@@ -248,7 +255,7 @@ func (p *plan) resolveCA() (err error) {
 	case d.trustStoreOption != "":
 		p.warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
 			"Pass --database-ca-file with those CAs in PEM format.", d.trustStoreOption)
-	case strings.Contains(d.dsn, "tls=true"):
+	case strings.Contains(d.dsn, "tls=true"), strings.Contains(d.dsn, "sslmode=verify-full"):
 		p.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
 			"Amazon RDS, pass --database-ca-file.")
 	}
@@ -285,19 +292,23 @@ func (p *plan) referenceExistingSecret(setting string, ref secretKeyRef, source 
 // proxy in Clouddriver's pod, which other pods cannot reach. If the address was detected for standalone bridges,
 // checkDatabaseHost returns an error. Otherwise, it adds a warning.
 func (p *plan) checkDatabaseHost() error {
-	cfg, err := mysql.ParseDSN(p.database.dsn)
+	cfg, err := dsn.Parse(p.database.dsn, dsn.Settings{})
 	if err != nil {
 		return invalidOptionf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
 	}
-	host, _, _ := net.SplitHostPort(cfg.Addr)
+	if c := p.clouddriverConfig; c != nil && c.usesPostgres() && !cfg.IsPostgres {
+		return invalidOptionf("Clouddriver uses PostgreSQL, but the bridges would use MySQL at %s; pass Clouddriver's "+
+			"jdbcUrl as --database-dsn", cfg.Address)
+	}
+	host, _, _ := net.SplitHostPort(cfg.Address)
 	switch {
 	case host != "localhost" && !net.ParseIP(host).IsLoopback():
 	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
 		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
-			"--database-dsn with an address that other pods can reach", cfg.Addr)
+			"--database-dsn with an address that other pods can reach", cfg.Address)
 	default:
 		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.",
-			cfg.Addr)
+			cfg.Address)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (p *plan) resolveDSN() error {
 	case p.DatabaseDSN != "":
 		settings := p.dsnSettings()
 		connection, err := dsn.Parse(p.DatabaseDSN, settings)
-		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.Config.User == "" {
+		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.User == "" {
 			if settings.User = p.clouddriverUser(); settings.User == "" {
 				return invalidOptionf("--database-dsn: has no user; pass --database-user, or use the format %s",
 					dsnFormat)
@@ -35,9 +35,10 @@ func (p *plan) resolveDSN() error {
 		}
 		c := p.clouddriverConfig.ignoringErrors()
 		url, err := dsn.Parse(c.get(c.databaseUserPrefix()+".jdbcUrl").text, dsn.Settings{User: defaultDatabaseUser})
-		if err == nil && !strings.Contains(p.database.dsn, "("+url.Config.Addr+")/"+url.Config.DBName) {
+		installed, _ := dsn.Parse(p.database.dsn, dsn.Settings{})
+		if err == nil && installed != nil && (installed.Address != url.Address || installed.Database != url.Database) {
 			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
-				"--database-dsn.", url.Config.Addr, url.Config.DBName)
+				"--database-dsn.", url.Address, url.Database)
 		}
 		return nil
 	case p.clouddriverConfig != nil:
@@ -94,7 +95,7 @@ func (p *plan) detectDSN() error {
 		return invalidOptionf("cannot detect the database: %s.jdbcUrl in %s: %v; pass --database-dsn %s", account,
 			url.origin, err, dsnFormat)
 	}
-	if account != "sql.migration" {
+	if account != "sql.migration" && !c.usesPostgres() {
 		p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
 	}
 	return p.setDSN(url.text, settings, account+" of "+url.origin)
@@ -110,14 +111,10 @@ func (p *plan) setDSN(text string, settings dsn.Settings, source string) error {
 		return invalidOptionf("%s: %v", source, err)
 	}
 	d := &p.database
-	d.dsn, d.trustStoreOption = connection.DSN, connection.TrustStoreOption
-	if cfg := connection.Config; cfg.Passwd != "" {
-		cfg.Passwd = ""
-		d.dsn = cfg.FormatDSN()
-	}
+	d.dsn, d.trustStoreOption = connection.DSNWithoutPassword(), connection.TrustStoreOption
 	if connection.HasSeveralHosts {
 		p.warn("The JDBC URL lists several hosts, but bridges connect only to %s. If that address does not follow the "+
-			"writer after a failover, pass --database-dsn.", connection.Config.Addr)
+			"writer after a failover, pass --database-dsn.", connection.Address)
 	}
 	p.recordSetting("Database", d.dsn, source)
 	return nil

@@ -39,6 +39,19 @@ func TestRun_DetectsHalyardInAnotherNamespace(t *testing.T) {
 	}
 }
 
+func TestRun_DetectsPostgresWithTheUserThatOwnsTheCache(t *testing.T) {
+	profile := strings.NewReplacer("jdbc:mysql://replica/cd", "jdbc:postgresql://pg/cd?currentSchema=spin&ssl=true",
+		"jdbc:mysql", "jdbc:postgresql").Replace(sqlProfile)
+	objects := halyardService(t, "delivery", "clouddriver", profile)
+	out := run(t, Options{Cluster: fakeCluster{objects: objects}.start(t)})
+	const want = "postgres://cd_service@pg:5432/cd?search_path=spin&sslmode=verify-full"
+	out.expect("Database", want, "sql.connectionPools.default")
+	expectEqual(t, "password", out.read("fairlead/secrets/fairlead-database/password"), "password-from-pool")
+	expectContains(t, out.read(halyardFragmentFile), want)
+	expectContains(t, out.read(uninstallFile), want)
+	expectContains(t, fmt.Sprint(out.Warnings), "--database-ca-file")
+}
+
 func TestRun_DetectsSplitOperatorWithPasswordInSecret(t *testing.T) {
 	objects := secretObject(t, "spinnaker", "spin-secrets", map[string]string{"db": "password-from-secret"})
 	for _, service := range []string{"clouddriver-ro", "clouddriver-caching", "clouddriver-rw"} {
@@ -191,7 +204,8 @@ func TestRun_RejectsBadInputAndWritesNothing(t *testing.T) {
 		"Redis": {Options{Cluster: halyard("redis: {enabled: true}")}, 0, "keeps its cache in Redis"},
 		"SQL tasks only": {Options{Cluster: replace("cache: {enabled: true}", "cache: {}")}, 0,
 			"keeps its cache in Redis"},
-		"PostgreSQL":      {Options{Cluster: replace("jdbc:mysql", "jdbc:postgresql")}, 0, "uses PostgreSQL"},
+		"two kinds of database": {Options{Cluster: replace("jdbc:mysql", "jdbc:postgresql"),
+			DatabaseDSN: "cd_service@tcp(db:3306)/cd"}, InvalidOption, "Clouddriver uses PostgreSQL"},
 		"undefined value": {Options{Cluster: replace("password-from-profile", `"${DB}"`)}, 0, "${DB}, which no profile"},
 		"secret engine": {Options{Cluster: replace("password-from-profile", `"encrypted:s3!b:password-from-"`)},
 			InvalidOption, passwordFlagsHint},

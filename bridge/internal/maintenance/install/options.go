@@ -145,9 +145,9 @@ func (o *Options) validateDatabase() error {
 		switch {
 		case err != nil:
 			return invalidOptionf("--database-dsn: %v", err)
-		case connection.Config.Passwd != "":
+		case connection.Password != "":
 			return invalidOptionf("--database-dsn: must not contain a password; " + passwordFlagsHint)
-		case connection.Config.Net != "tcp":
+		case !connection.IsTCP:
 			return invalidOptionf("--database-dsn: must have a TCP address; use the format %s", dsn.Formats)
 		}
 	}

@@ -64,8 +64,9 @@ func (b *previousBridge) envValue(name string) string {
 
 // dsn returns the bridge's DSN, or "" if the DSN contains a password and therefore must not be copied.
 func (b *previousBridge) dsn() string {
-	connection, err := dsn.Parse(b.envValue(dsnEnvVar), dsn.Settings{User: b.envValue(databaseUserEnvVar)})
-	if err != nil || connection.Config.Passwd != "" {
+	connection, err := dsn.Parse(b.envValue(dsnEnvVar), dsn.Settings{User: b.envValue(databaseUserEnvVar),
+		HasCA: dsn.IsPostgres(b.envValue(dsnEnvVar)) && b.envValue(caFileEnvVar) != ""})
+	if err != nil || connection.Password != "" {
 		return ""
 	}
 	return connection.DSN

@@ -15,7 +15,7 @@ func (d *DB) SeedCache(t testing.TB, account string, objects ...string) {
 	inventory, now := cats.NewInventory(account, cats.Options{}), time.Now().UnixMilli()
 	created := map[string]bool{}
 	table := func(kind cats.Type, links bool) string {
-		name, template := cats.TableName("", kind, links), "cats_v1_resource_template"
+		name, template := d.Dialect().TableName("", kind, links), "cats_v1_resource_template"
 		if links {
 			template = "cats_v1_rel_template"
 		}
@@ -46,11 +46,11 @@ func (d *DB) SeedCache(t testing.TB, account string, objects ...string) {
 			case cats.PutRow:
 				d.Exec(t, "REPLACE INTO "+table(c.Key.Type, false)+
 					" (id, agent, body_hash, body, last_updated) VALUES (?, ?, SHA2(?, 256), ?, ?)", id(c.Key),
-					cats.AgentName(account, c.Key.Type, false), string(c.Body), string(c.Body), now)
+					d.Dialect().AgentName(account, c.Key.Type, false), string(c.Body), string(c.Body), now)
 			case cats.PutLink:
 				d.Exec(t, "REPLACE INTO "+table(c.Link.From.Type, true)+
 					" (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES (?, ?, ?, ?, ?, ?)", c.Link.ID(account),
-					id(c.Link.From), id(c.Link.To), cats.RelAgentName(account, c.Link.To.Type, false),
+					id(c.Link.From), id(c.Link.To), d.Dialect().RelAgentName(account, c.Link.To.Type, false),
 					string(c.Link.To.Type), now)
 			default:
 				t.Fatalf("%s is not written here", c)

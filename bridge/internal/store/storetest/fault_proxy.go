@@ -7,14 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/go-sql-driver/mysql"
 )
 
 // Fault describes how a statement fails.
 type Fault struct {
 	Name string
-	// ErrorNumber is the server error to return. If it is 0, the connection is closed instead.
+	// ErrorNumber is the MySQL error to return, or whose equivalent to return. If it is 0, the connection is closed
+	// instead.
 	ErrorNumber uint16
 	// RollsBack is true if the server rolls back the transaction with this error.
 	RollsBack bool
@@ -42,8 +41,8 @@ func TransientFaults() []Fault {
 }
 
 // FaultProxy is a proxy for a real server that records statements and makes one of them fail. It ignores statements
-// that set up a connection. It supports the MySQL protocol without TLS or compression, with one statement at a time on
-// each connection.
+// that set up a connection. It supports the protocols of MySQL and PostgreSQL without TLS or compression, with one
+// statement at a time on each connection.
 type FaultProxy struct {
 	// DB is the database, with a DSN that points to the proxy.
 	DB *DB
@@ -62,18 +61,12 @@ type FaultProxy struct {
 // NewFaultProxy starts a proxy for the database, and stops it when the test ends.
 func (d *DB) NewFaultProxy(t testing.TB) *FaultProxy {
 	t.Helper()
-	cfg, err := mysql.ParseDSN(d.DSN)
-	if err != nil {
-		t.Fatal(err)
-	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &FaultProxy{listener: listener, serverAddr: cfg.Addr, conns: map[net.Conn]bool{}}
-	cfg.Addr = listener.Addr().String()
-	proxied := *d
-	proxied.DSN, f.DB = cfg.FormatDSN(), &proxied
+	f := &FaultProxy{listener: listener, serverAddr: d.Address(t), conns: map[net.Conn]bool{},
+		DB: d.WithAddress(t, listener.Addr().String())}
 	f.wg.Go(f.accept)
 	t.Cleanup(func() {
 		_ = listener.Close()
@@ -118,7 +111,11 @@ func (f *FaultProxy) accept() {
 		f.mu.Unlock()
 		c := &proxyConn{FaultProxy: f, client: client, server: server}
 		f.wg.Go(c.forwardResponses)
-		f.wg.Go(c.forwardRequests)
+		if f.DB.IsPostgres {
+			f.wg.Go(c.forwardPostgresRequests)
+		} else {
+			f.wg.Go(c.forwardRequests)
+		}
 	}
 }
 
@@ -143,8 +140,12 @@ func (c *proxyConn) close() {
 // forwardResponses copies the server's packets to the client.
 func (c *proxyConn) forwardResponses() {
 	defer c.close()
+	read := readPacket
+	if c.DB.IsPostgres {
+		read = func(r io.Reader) ([]byte, error) { return readPostgresMessage(r, 1) }
+	}
 	for {
-		p, err := readPacket(c.server)
+		p, err := read(c.server)
 		if err != nil {
 			return
 		}
@@ -209,6 +210,10 @@ func (f *FaultProxy) recordStatement(p []byte) (Fault, bool) {
 	if strings.HasPrefix(text, "SET ") || strings.HasPrefix(text, "SELECT @@") {
 		return Fault{}, false
 	}
+	return f.record(text)
+}
+
+func (f *FaultProxy) record(text string) (Fault, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.statements = append(f.statements, text)

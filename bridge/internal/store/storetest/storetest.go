@@ -1,5 +1,6 @@
 // Package storetest starts a real database server for bridge tests, and gives each test its own database. The server is
-// MariaDB, or MySQL 8 if FAIRLEAD_TEST_DATABASE=mysql.
+// MariaDB, unless FAIRLEAD_TEST_DATABASE is mysql or postgres. On PostgreSQL, the methods of DB accept common MySQL
+// syntax, so that one test serves all.
 package storetest
 
 import (
@@ -14,7 +15,10 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/testenv"
 )
 
@@ -22,18 +26,28 @@ import (
 type Server struct {
 	// PID is the server's process ID.
 	PID int
-	// IsMariaDB is true for MariaDB and false for MySQL.
-	IsMariaDB bool
+	// IsMariaDB and IsPostgres are both false for MySQL.
+	IsMariaDB, IsPostgres bool
 
-	dsn string
+	dsn, log string
 }
 
 // Start starts a server that runs until the test ends, and that its subtests can share. arguments are extra server
 // flags.
 func Start(t testing.TB, arguments ...string) *Server {
 	t.Helper()
-	running := testenv.MySQL(t, arguments...)
-	return &Server{PID: running.PID, IsMariaDB: running.MariaDB, dsn: running.DSN}
+	return newServer(testenv.StartDatabase(t, testenv.DefaultDatabase(), arguments...))
+}
+
+// StartMySQL is like Start, but always starts MariaDB or MySQL.
+func StartMySQL(t testing.TB, arguments ...string) *Server {
+	t.Helper()
+	return newServer(testenv.MySQL(t, arguments...))
+}
+
+func newServer(running *testenv.Database) *Server {
+	return &Server{PID: running.PID, IsMariaDB: running.MariaDB, IsPostgres: testenv.IsPostgresDSN(running.DSN),
+		dsn: running.DSN, log: running.Log}
 }
 
 // DB is one test's database.
@@ -42,13 +56,21 @@ type DB struct {
 	Name string
 	DSN  string
 	// SQL is a direct connection for inspecting or corrupting data without the store.
-	SQL       *sql.DB
-	IsMariaDB bool
+	SQL                   *sql.DB
+	IsMariaDB, IsPostgres bool
+
+	log string
 }
 
 // NewDatabase creates a database that contains only the templates of Clouddriver's cache.
 func (s *Server) NewDatabase(t testing.TB) *DB {
 	t.Helper()
+	d := &DB{Name: "test_" + strings.ToLower(rand.Text()[:12]), IsMariaDB: s.IsMariaDB, IsPostgres: s.IsPostgres,
+		log: s.log}
+	if s.IsPostgres {
+		s.newPostgresDatabase(t, d)
+		return d
+	}
 	cfg, err := mysql.ParseDSN(s.dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +81,6 @@ func (s *Server) NewDatabase(t testing.TB) *DB {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = admin.Close() })
-	d := &DB{Name: "test_" + strings.ToLower(rand.Text()[:12]), IsMariaDB: s.IsMariaDB}
 	if _, err := admin.ExecContext(t.Context(),
 		fmt.Sprintf("CREATE DATABASE %s CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci", d.Name)); err != nil {
 		t.Fatal(err)
@@ -97,6 +118,11 @@ func (d *DB) Open(t testing.TB) *store.Store {
 // DSN.
 func (d *DB) RestrictedDSN(t testing.TB) (dsn string) {
 	t.Helper()
+	if d.IsPostgres {
+		dsn = d.NewPostgresUser(t, d.Name)
+		d.Exec(t, fmt.Sprintf("GRANT ALL ON SCHEMA public TO %s; GRANT ALL ON ALL TABLES IN SCHEMA public TO %[1]s", d.Name))
+		return dsn
+	}
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
 		t.Fatal(err)
@@ -108,10 +134,48 @@ func (d *DB) RestrictedDSN(t testing.TB) (dsn string) {
 	return cfg.FormatDSN()
 }
 
+// Address returns the server's HOST:PORT.
+func (d *DB) Address(t testing.TB) string {
+	t.Helper()
+	connection, err := dsn.Parse(d.DSN, dsn.Settings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return connection.Address
+}
+
+// WithAddress returns a copy of d whose DSN has another HOST:PORT, such as that of a proxy.
+func (d *DB) WithAddress(t testing.TB, address string) *DB {
+	t.Helper()
+	moved := *d
+	moved.DSN = strings.Replace(d.DSN, d.Address(t), address, 1)
+	return &moved
+}
+
+// SetReadOnly makes the whole server reject writes, including those on existing connections, or accept them again.
+func (d *DB) SetReadOnly(t testing.TB, readOnly bool) {
+	t.Helper()
+	d.Exec(t, fmt.Sprint(d.Pick("SET GLOBAL read_only = ", "ALTER SYSTEM SET default_transaction_read_only = "), readOnly))
+	if d.IsPostgres {
+		d.Exec(t, "SELECT pg_reload_conf()")
+		must.Eventually(t, time.Minute, "the server applies the setting", func() bool {
+			return d.CountRows(t, "pg_settings", "name = 'transaction_read_only' AND setting::boolean = ?", readOnly) == 1
+		})
+	}
+}
+
+// Dialect returns the dialect of the database's server.
+func (d *DB) Dialect() cats.Dialect {
+	if d.IsPostgres {
+		return cats.PostgreSQL
+	}
+	return cats.MySQL
+}
+
 // Exec runs a statement directly, without the store.
 func (d *DB) Exec(t testing.TB, query string, args ...any) {
 	t.Helper()
-	if _, err := d.SQL.ExecContext(context.WithoutCancel(t.Context()), query, args...); err != nil {
+	if _, err := d.SQL.ExecContext(context.WithoutCancel(t.Context()), d.rewrite(query), args...); err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
 }
@@ -119,7 +183,7 @@ func (d *DB) Exec(t testing.TB, query string, args ...any) {
 // QueryStrings returns the result of a single-column query.
 func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 	t.Helper()
-	rows, err := d.SQL.QueryContext(t.Context(), query, args...)
+	rows, err := d.SQL.QueryContext(t.Context(), d.rewrite(query), args...)
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
@@ -142,7 +206,7 @@ func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 func (d *DB) CountRows(t testing.TB, table, condition string, args ...any) int {
 	t.Helper()
 	var n int
-	if err := d.SQL.QueryRowContext(t.Context(), "SELECT COUNT(*) FROM "+table+" WHERE "+condition,
+	if err := d.SQL.QueryRowContext(t.Context(), d.rewrite("SELECT COUNT(*) FROM "+table+" WHERE "+condition),
 		args...).Scan(&n); err != nil {
 		t.Fatal(err)
 	}
@@ -153,6 +217,9 @@ func (d *DB) CountRows(t testing.TB, table, condition string, args ...any) int {
 // tables of the server.
 func (d *DB) RowsChanged(t testing.TB) int {
 	t.Helper()
+	if d.IsPostgres {
+		return d.postgresRowsChanged(t)
+	}
 	query := `SELECT SUM(ROWS_CHANGED) FROM information_schema.TABLE_STATISTICS WHERE TABLE_SCHEMA = '` + d.Name +
 		`' AND TABLE_NAME LIKE 'cats\_v1%'`
 	if !d.IsMariaDB {
@@ -168,6 +235,9 @@ func (d *DB) RowsChanged(t testing.TB) int {
 // DeadlockCount returns how many deadlocks the server has detected.
 func (d *DB) DeadlockCount(t testing.TB) int {
 	t.Helper()
+	if d.IsPostgres {
+		return strings.Count(d.postgresLog(t), "deadlock detected")
+	}
 	query := `SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'INNODB_DEADLOCKS'`
 	if !d.IsMariaDB {
 		query = `SELECT COUNT FROM information_schema.INNODB_METRICS WHERE NAME = 'lock_deadlocks'`
@@ -179,9 +249,14 @@ func (d *DB) DeadlockCount(t testing.TB) int {
 	return n
 }
 
-// LatestDeadlock returns InnoDB's report of the latest deadlock.
+// LatestDeadlock returns the server's report of the latest deadlock.
 func (d *DB) LatestDeadlock(t testing.TB) string {
 	t.Helper()
+	if d.IsPostgres {
+		log := d.postgresLog(t)
+		log = log[max(0, strings.LastIndex(log, "deadlock detected")):]
+		return log[:min(len(log), 4000)]
+	}
 	var kind, name, text string
 	if err := d.SQL.QueryRowContext(t.Context(), "SHOW ENGINE INNODB STATUS").Scan(&kind, &name, &text); err != nil {
 		t.Fatal(err)

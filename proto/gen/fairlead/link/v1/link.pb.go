@@ -2395,8 +2395,11 @@ type CachePolicy struct {
 	OnlySpinnakerManaged bool `protobuf:"varint,4,opt,name=only_spinnaker_managed,json=onlySpinnakerManaged,proto3" json:"only_spinnaker_managed,omitempty"`
 	// Applies to kinds that are not in the account's own caching_policies.
 	CachingPolicies []*CachingPolicy `protobuf:"bytes,5,rep,name=caching_policies,json=cachingPolicies,proto3" json:"caching_policies,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The cache is in PostgreSQL, which also stores long IDs and IDs that differ only in case. An agent that ignores this
+	// field omits those resources, as it does for MySQL.
+	Postgresql    bool `protobuf:"varint,6,opt,name=postgresql,proto3" json:"postgresql,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CachePolicy) Reset() {
@@ -2462,6 +2465,13 @@ func (x *CachePolicy) GetCachingPolicies() []*CachingPolicy {
 		return x.CachingPolicies
 	}
 	return nil
+}
+
+func (x *CachePolicy) GetPostgresql() bool {
+	if x != nil {
+		return x.Postgresql
+	}
+	return false
 }
 
 // Assign assigns a dynamic account to an agent with capability 2. The agent declares the account (Account.dynamic) once
@@ -6854,14 +6864,17 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x10requests_at_once\x18\x04 \x01(\rR\x0erequestsAtOnce\x12,\n" +
 	"\x12operations_at_once\x18\x05 \x01(\rR\x10operationsAtOnce\x12%\n" +
 	"\x0einventory_rate\x18\x06 \x01(\rR\rinventoryRate\x12'\n" +
-	"\x0finventory_burst\x18\a \x01(\rR\x0einventoryBurst\"\xd6\x01\n" +
+	"\x0finventory_burst\x18\a \x01(\rR\x0einventoryBurst\"\xf6\x01\n" +
 	"\vCachePolicy\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1d\n" +
 	"\n" +
 	"omit_kinds\x18\x02 \x03(\tR\tomitKinds\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x124\n" +
 	"\x16only_spinnaker_managed\x18\x04 \x01(\bR\x14onlySpinnakerManaged\x12J\n" +
-	"\x10caching_policies\x18\x05 \x03(\v2\x1f.fairlead.link.v1.CachingPolicyR\x0fcachingPolicies\"~\n" +
+	"\x10caching_policies\x18\x05 \x03(\v2\x1f.fairlead.link.v1.CachingPolicyR\x0fcachingPolicies\x12\x1e\n" +
+	"\n" +
+	"postgresql\x18\x06 \x01(\bR\n" +
+	"postgresql\"~\n" +
 	"\x06Assign\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1e\n" +

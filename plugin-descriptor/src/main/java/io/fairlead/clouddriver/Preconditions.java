@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 import org.springframework.core.env.Environment;
 
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
@@ -9,6 +10,7 @@ final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
   static final String IDENTITY_GUIDE_URL =
       "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
+  private static final Pattern SUPPORTED_URL = Pattern.compile("jdbc:(aws-wrapper:)?(mysql|mariadb|postgresql):");
 
   private Preconditions() {}
 
@@ -28,7 +30,7 @@ final class Preconditions {
     }
     // Bridges write directly to the tables of Clouddriver's SQL cache.
     if (!isEnabled(env, "sql.enabled") || "false".equals(env.getProperty("sql.cache.enabled", "false").trim())) {
-      problems.add("Fairlead requires Clouddriver's SQL cache on MySQL; "
+      problems.add("Fairlead requires Clouddriver's SQL cache on MySQL or PostgreSQL; "
           + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + INSTALL_GUIDE_URL
           + "#mysql)");
       return problems;
@@ -36,11 +38,10 @@ final class Preconditions {
     String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
         env.getProperty("sql.connection-pools.default.jdbc-url", ""));
     // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
-    if (url.startsWith("jdbc:") && !url.startsWith("jdbc:mysql:") && !url.startsWith("jdbc:mariadb:")
-        && !url.startsWith("jdbc:aws-wrapper:mysql:")) {
-      problems.add("Clouddriver's database is not MySQL (sql.connectionPools.default.jdbcUrl begins with \""
+    if (url.startsWith("jdbc:") && !SUPPORTED_URL.matcher(url).lookingAt()) {
+      problems.add("Clouddriver's database is not supported (sql.connectionPools.default.jdbcUrl begins with \""
           + url.split("//", 2)[0] + "\"); "
-          + "the bridge supports only MySQL and MariaDB ("
+          + "the bridge supports only MySQL, MariaDB and PostgreSQL ("
           + INSTALL_GUIDE_URL + "#mysql)");
     }
     return problems;

@@ -54,10 +54,16 @@ class PreconditionsTest {
   }
 
   @Test
-  void rejectsPostgresWithoutLeakingUrl() {
-    assertProblem("begins with \"jdbc:postgresql:\"", "sql.connectionPools.default.jdbcUrl",
-        "jdbc:postgresql://user:hunter2@db/clouddriver");
-    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://user:hunter2@db/clouddriver")
+  void acceptsPostgres() {
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://db/clouddriver"));
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:aws-wrapper:postgresql://db/cd"));
+  }
+
+  @Test
+  void rejectsOtherDatabaseWithoutLeakingUrl() {
+    assertProblem("begins with \"jdbc:sqlserver:\"", "sql.connectionPools.default.jdbcUrl",
+        "jdbc:sqlserver://user:hunter2@db/clouddriver");
+    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:sqlserver://user:hunter2@db/clouddriver")
         .toString().contains("hunter2"));
   }
 
