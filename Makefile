@@ -58,6 +58,10 @@ check test test-all soak: bin/prepare bin/testrun
 test-mysql: bin/prepare bin/testrun ## Run the SQL and end-to-end tests on MySQL 8 instead of MariaDB
 	@exec bin/testrun test-all mysql
 
+.PHONY: test-postgres
+test-postgres: bin/prepare bin/testrun ## Run the SQL, parity, restart and failover tests on PostgreSQL
+	@exec bin/testrun test-all postgres
+
 .PHONY: lint-java test-plugin fuzz-plugin
 lint-java:
 	$(maven) test-compile pmd:check

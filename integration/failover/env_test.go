@@ -10,11 +10,11 @@ import (
 	"database/sql"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -56,14 +56,9 @@ func newInstall(t *testing.T) *install {
 			// five minutes.
 			config["cache"] = map[string]any{"checkInterval": "10s"}
 			database := config["database"].(map[string]any)
-			dsn, err := mysql.ParseDSN(database["dsn"].(string))
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			dbProxy.SetTargets(dsn.Addr)
-			dsn.Addr = dbProxy.Address()
-			database["dsn"] = dsn.FormatDSN()
+			address := regexp.MustCompile(`127\.0\.0\.1:\d+`)
+			dbProxy.SetTargets(address.FindString(database["dsn"].(string)))
+			database["dsn"] = address.ReplaceAllString(database["dsn"].(string), dbProxy.Address())
 		},
 		ConfigureAgent: func(config map[string]any) {
 			k := config["kubernetes"].(map[string]any)
@@ -82,7 +77,7 @@ func newInstall(t *testing.T) *install {
 	var err error
 	i.kube, err = env.Kube(0)
 	must.NoError(t, err)
-	i.db, err = sql.Open("mysql", env.MySQL.DSN)
+	i.db, err = testenv.OpenDatabase(env.MySQL.DSN)
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = i.db.Close() })
 	return i
@@ -176,4 +171,15 @@ func (i *install) awaitBalanced(ctx context.Context) error {
 		}
 		return rows.Err()
 	})
+}
+
+// setReadOnly makes the database server reject writes, or accept them again.
+func (i *install) setReadOnly(ctx context.Context, readOnly bool) error {
+	if !testenv.IsPostgresDSN(i.MySQL.DSN) {
+		return i.exec(ctx, fmt.Sprint("SET GLOBAL read_only = ", readOnly))
+	}
+	if err := i.exec(ctx, fmt.Sprint("ALTER SYSTEM SET default_transaction_read_only = ", readOnly)); err != nil {
+		return err
+	}
+	return i.exec(ctx, "SELECT pg_reload_conf()")
 }

@@ -131,8 +131,8 @@ var faults = []fault{
 			pause(ctx, 4*time.Second), i.Resume("mysql", 0)); err != nil {
 			return err
 		}
-		return cmp.Or(i.exec(ctx, "SET GLOBAL read_only = 1"), pause(ctx, 4*time.Second),
-			i.exec(ctx, "SET GLOBAL read_only = 0"))
+		return cmp.Or(i.setReadOnly(ctx, true), pause(ctx, 4*time.Second),
+			i.setReadOnly(ctx, false))
 	}, anyOutcome, nil, false},
 	{"the database is far away and slow", func(ctx context.Context, i *install) error {
 		i.dbProxy.SetFaults(faultnet.Presets()["slow"])
@@ -230,7 +230,7 @@ func (i *install) testDatabaseRestore(t *testing.T) {
 	must.NoError(t, pause(ctx, time.Second))
 	// Advance the epochs by moving accounts to the other agent and back.
 	must.NoError(t, cmp.Or(i.Restart(ctx, "agent", 0, true), pause(ctx, 4*time.Second)))
-	must.NoError(t, i.exec(ctx, "DROP TRIGGER failover_noted"))
+	must.NoError(t, i.exec(ctx, "DROP TRIGGER failover_noted"+i.MySQL.Pick("", " ON cats_v1_service")))
 	// Retry, because the restore can conflict with writers.
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return i.restore(ctx, tables) }))
 	start := time.Now()

@@ -237,7 +237,11 @@ func (i *install) trackWrites(ctx context.Context, t *testing.T) {
 	t.Helper()
 	for _, statement := range []string{
 		"CREATE TABLE failover_deleted (agent VARCHAR(255), id VARCHAR(352))",
-		"CREATE TRIGGER failover_noted AFTER DELETE ON cats_v1_service FOR EACH ROW INSERT INTO failover_deleted VALUES (OLD.agent, OLD.id)",
+		i.MySQL.Pick(
+			"CREATE TRIGGER failover_noted AFTER DELETE ON cats_v1_service FOR EACH ROW INSERT INTO failover_deleted VALUES (OLD.agent, OLD.id)",
+			`CREATE FUNCTION failover_note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+ AS 'BEGIN INSERT INTO failover_deleted VALUES (OLD.agent, OLD.id); RETURN NULL; END';
+ CREATE TRIGGER failover_noted AFTER DELETE ON cats_v1_service FOR EACH ROW EXECUTE FUNCTION failover_note()`),
 		"CREATE TABLE failover_steady AS SELECT id, agent, last_updated FROM cats_v1_service WHERE id LIKE '%:steady-%'",
 	} {
 		_, err := i.db.ExecContext(ctx, statement)

@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	"testing"
 
-	_ "github.com/go-sql-driver/mysql" // the driver
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/fairlead/fairlead/integration/scenario"
@@ -39,7 +38,7 @@ func kubeClient(t *testing.T, env *testenv.Env) kubernetes.Interface {
 
 func openDB(t *testing.T, env *testenv.Env) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("mysql", env.MySQL.DSN)
+	db, err := testenv.OpenDatabase(env.MySQL.DSN)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -114,7 +114,8 @@ func expectNoSecretsInTables(ctx context.Context, t *testing.T, env *testenv.Env
 	t.Helper()
 	db := openDB(t, env)
 	columns, err := db.QueryContext(ctx, `SELECT table_name, column_name FROM information_schema.columns
- WHERE table_schema = DATABASE() AND data_type IN ('varchar','char','text','longtext','mediumtext','json','blob','longblob','mediumblob','varbinary')`)
+ WHERE table_schema = DATABASE() AND data_type IN ('varchar','char','text','longtext','mediumtext','json','blob','longblob','mediumblob','varbinary',
+ 'character varying','bytea','jsonb')`)
 	must.NoError(t, err)
 	defer func() { _ = columns.Close() }()
 	var all [][2]string
@@ -130,8 +131,9 @@ func expectNoSecretsInTables(ctx context.Context, t *testing.T, env *testenv.Env
 	for _, c := range all {
 		for name, secret := range secrets {
 			var n int
-			err := db.QueryRowContext(ctx, fmt.Sprintf("SELECT COUNT(*) FROM `%s` WHERE INSTR(`%s`, ?) > 0", c[0],
-				c[1]), secret).Scan(&n)
+			err := db.QueryRowContext(ctx, fmt.Sprintf(env.MySQL.Pick("SELECT COUNT(*) FROM `%s` WHERE INSTR(`%s`, ?) > 0",
+				`SELECT COUNT(*) FROM %q, (SELECT ?::text AS needle) n WHERE strpos(%[2]q::text, needle) > 0
+ OR strpos(%[2]q::text, encode(convert_to(needle, 'UTF8'), 'hex')) > 0`), c[0], c[1]), secret).Scan(&n)
 			if err != nil && err != sql.ErrNoRows {
 				t.Errorf("%s.%s: %v", c[0], c[1], err)
 			}

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the driver
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -80,7 +79,7 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 	var err error
 	s.cluster, err = golden.OpenCluster(env.Clusters[0].Kubeconfig)
 	must.NoError(t, err)
-	s.db, err = sql.Open("mysql", env.MySQL.DSN)
+	s.db, err = testenv.OpenDatabase(env.MySQL.DSN)
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = s.db.Close() })
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.checkAccountsLoaded))

@@ -140,7 +140,9 @@ func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]
 		if strings.HasSuffix(table, "_applications") || strings.HasSuffix(table, "_clusters") {
 			continue
 		}
-		query := "SELECT id, JSON_UNQUOTE(JSON_EXTRACT(body, '$.attributes.manifest.metadata.resourceVersion')) FROM `" + table + "` WHERE agent LIKE ?"
+		query := "SELECT id, " + s.MySQL.Pick("JSON_UNQUOTE(JSON_EXTRACT(body, '$.attributes.manifest.metadata.resourceVersion'))",
+			// PostgreSQL's JSON operators reject an escaped NUL.
+			`replace(body, '\u0000', '\u0020')::json #>> '{attributes,manifest,metadata,resourceVersion}'`) + " FROM `" + table + "` WHERE agent LIKE ?"
 		if err := s.scanVersions(ctx, query, account, got); err != nil {
 			return nil, err
 		}
@@ -193,8 +195,10 @@ func (s *suite) scanVersions(ctx context.Context, query, account string, got map
 // agent accounts with the bridge's next check.
 func (s *suite) checkSameApplications(ctx context.Context, p accountPair) error {
 	var differs sql.NullString
-	err := s.db.QueryRowContext(ctx, `SELECT GROUP_CONCAT(rows_ SEPARATOR '; ') FROM (SELECT GROUP_CONCAT(id, ' of ', agent) AS rows_ FROM cats_v1_applications
-		WHERE agent LIKE CONCAT(?, '/%') OR agent LIKE CONCAT(?, '/%') GROUP BY id HAVING COUNT(*) <> 2) AS lonely`, p.stock, p.agent).Scan(&differs)
+	err := s.db.QueryRowContext(ctx, s.MySQL.Pick(
+		`SELECT GROUP_CONCAT(rows_ SEPARATOR '; ') FROM (SELECT GROUP_CONCAT(id, ' of ', agent) AS rows_`,
+		`SELECT string_agg(rows_, '; ') FROM (SELECT string_agg(id || ' of ' || agent, ',') AS rows_`)+` FROM cats_v1_applications
+		WHERE agent LIKE ? OR agent LIKE ? GROUP BY id HAVING COUNT(*) <> 2) AS lonely`, p.stock+"/%", p.agent+"/%").Scan(&differs)
 	if err != nil {
 		return err
 	}
@@ -288,7 +292,8 @@ func (p pollState) String() string {
 // pollStates returns the state of each of the account's caching agents that has a lock.
 func (s *suite) pollStates(ctx context.Context, account string) (map[string]pollState, error) {
 	rows, err := s.db.QueryContext(ctx,
-		"SELECT agent_name, (lock_expiry - lock_acquired) DIV 1000 FROM cats_agent_locks WHERE agent_name LIKE ?",
+		"SELECT agent_name, (lock_expiry - lock_acquired) "+s.MySQL.Pick("DIV", "/")+
+			" 1000 FROM cats_agent_locks WHERE agent_name LIKE ?",
 		account+"/%")
 	if err != nil {
 		return nil, err

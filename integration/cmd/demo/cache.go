@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the driver
-
 	"github.com/fairlead/fairlead/testenv"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -22,7 +20,7 @@ type cacheReader struct {
 }
 
 func openCacheReader(env *testenv.Env, account, app string) (*cacheReader, error) {
-	db, err := sql.Open("mysql", env.MySQL.DSN)
+	db, err := testenv.OpenDatabase(env.MySQL.DSN)
 	return &cacheReader{db: db, account: account, app: app}, err
 }
 

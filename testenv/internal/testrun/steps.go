@@ -152,13 +152,37 @@ func moduleSuiteStep(name string) Step {
 	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
 }
 
-// mysqlStep runs the SQL tests and the end-to-end test on MySQL 8. All other steps use MariaDB.
+// mysqlStep runs the SQL tests and the end-to-end test on MySQL 8. Steps use MariaDB by default.
 func mysqlStep() Step {
 	return Step{
 		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},
 		Test: &GoTest{
 			Packages: []string{"./bridge/internal/store", "./bridge/internal/cache", "./integration/mainjob"},
 		},
+	}
+}
+
+// postgresGateStep runs the store's tests and the end-to-end test on PostgreSQL. The unit step runs the tests that
+// always start their own kind of server.
+func postgresGateStep() Step {
+	return Step{
+		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
+		Test: &GoTest{
+			Packages: []string{"./integration/mainjob", "./bridge/internal/store"},
+			Run:      "^(TestStore_WithRealServer|TestMainJob_.*)$",
+		},
+	}
+}
+
+// postgresStep runs the tests that depend on the database on PostgreSQL, one package at a time.
+func postgresStep() Step {
+	return Step{
+		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
+		Test: &GoTest{Parallel: 1, Packages: []string{
+			"./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/session/...",
+			"./bridge/internal/accounts/...", "./bridge/internal/identity", "./integration/mainjob",
+			"./integration/parity", "./integration/restart", "./integration/failover",
+		}},
 	}
 }
 

@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
-			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), packagerStep(),
+			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), postgresGateStep(), packagerStep(),
 		}},
 	)}
 }
@@ -76,6 +76,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: []Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
+				postgresStep(),
 			}},
 		),
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/fairlead/fairlead/integration/figure"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 // bench holds the settings and results of a benchmark run.
@@ -20,10 +21,14 @@ type bench struct {
 	profileDir string
 }
 
-// databaseArguments returns the MariaDB arguments that set the size of the buffer pool and the log.
+// databaseArguments returns the server arguments that set the size of the buffer pool and the log.
 func (b *bench) databaseArguments() []string {
 	if b.databaseMiB == 0 {
 		return nil
+	}
+	if testenv.DefaultDatabase() == testenv.PostgresDatabase {
+		return []string{fmt.Sprintf("--shared_buffers=%dMB", b.databaseMiB),
+			fmt.Sprintf("--max_wal_size=%dMB", b.databaseMiB)}
 	}
 	return []string{fmt.Sprintf("--innodb-buffer-pool-size=%dM", b.databaseMiB),
 		fmt.Sprintf("--innodb-log-file-size=%dM", b.databaseMiB)}

@@ -1,7 +1,7 @@
 // Package cache benchmarks caching: cache lag, the cost of writes compared with raw upserts of the same rows, the cost
 // of a restart and of a change, the agent's memory use, and the cost of Clouddriver's reads compared with the built-in
 // provider's rows. The API servers are fakes (testenv/fakekube), because no machine can run a hundred real ones. The
-// agent, bridge, MariaDB and Clouddriver are real.
+// agent, bridge, database and Clouddriver are real. FAIRLEAD_TEST_DATABASE selects the database.
 package cache
 
 import (
@@ -31,7 +31,7 @@ type options struct {
 	readRounds                int
 	readTime                  time.Duration
 	writerRows                int
-	// databaseMiB is the size of MariaDB's buffer pool and of its log. Zero selects testenv's defaults, 256 and 32 MiB.
+	// databaseMiB is the size of the database's buffer pool and of its log. Zero selects testenv's defaults.
 	databaseMiB int
 }
 
@@ -79,7 +79,7 @@ func Run(ctx context.Context, arguments []string) error {
 		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
 	flags.IntVar(&s.writerRows, "writer.rows", 40_000, "bodies of figure writer")
 	flags.IntVar(&s.databaseMiB, "database", 1024,
-		"MariaDB's buffer pool and log, in MiB each, as a server in service has them; 0: those of the tests' environments, 256 and 32, in which pages are written again and again")
+		"the database's buffer pool and log, in MiB each, as a server in service has them; 0: those of the tests' environments, 256 and 32, in which pages are written again and again")
 	profiles := flags.String("profiles", "",
 		"directory for profiles of the agent: processor time in cold and fresh, heap in memory")
 	if err := flags.Parse(arguments); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
@@ -34,7 +35,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	// The API servers run in this process, so unlike real ones they compete with the other components for CPU.
 	cpuSeconds := func() [4]float64 {
 		return [4]float64{figure.CPUSeconds(p.env.Agents[0].PID), figure.CPUSeconds(p.env.Bridges[0].PID),
-			figure.CPUSeconds(p.env.MySQL.PID), figure.CPUSeconds(os.Getpid())}
+			testenv.DatabaseCPUTime(p.env.MySQL.PID).Seconds(), figure.CPUSeconds(os.Getpid())}
 	}
 	defer p.startCPUProfile("cold", 30*time.Second)()
 	before := cpuSeconds()
@@ -61,7 +62,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 		}
 	}
 	beforeRaw := cpuSeconds()
-	raw, err := upsertRaw(ctx, p.env.MySQL.DSN, tables)
+	raw, err := upsertRaw(ctx, p.env.MySQL, tables)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	l.Met = figure.AtMost(l.Value, 2*l.Baseline)
 	b.Record(l)
 	b.Record(figure.Measurement{Description: "objects a second", Value: float64(p.objectCount()) / took.Seconds(), Unit: "/s"})
-	for i, name := range []string{"agent", "bridge", "MariaDB (beside: with raw upserts)",
+	for i, name := range []string{"agent", "bridge", "database (beside: with raw upserts)",
 		"API servers and bench (beside: with raw upserts)"} {
 		b.Record(figure.Measurement{
 			Description: "processor time of the " + name,

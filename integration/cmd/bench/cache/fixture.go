@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	_ "github.com/go-sql-driver/mysql" // the database
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/countingproxy"
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
@@ -79,7 +78,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 		}
 		declared = append(declared, map[string]any{"name": c.Name, "kubeconfigFile": file})
 	}
-	p.bench.Logf("%d accounts with %d objects; bridge, agent and MariaDB start", accounts, p.objectCount())
+	p.bench.Logf("%d accounts with %d objects; bridge, agent and database start", accounts, p.objectCount())
 	p.env, err = testenv.Up(ctx, testenv.Options{
 		Dir:            filepath.Join(dir, "env"),
 		Clouddriver:    clouddriver,
@@ -113,7 +112,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 		return err
 	}
 	p.cleanups.Add(func() error { return p.env.Down(context.WithoutCancel(ctx)) })
-	if p.db, err = sql.Open("mysql", p.env.MySQL.DSN); err != nil {
+	if p.db, err = testenv.OpenDatabase(p.env.MySQL.DSN); err != nil {
 		return err
 	}
 	p.cleanups.Add(p.db.Close)

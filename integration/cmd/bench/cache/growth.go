@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/figure"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
@@ -100,7 +101,7 @@ func measureGrowth(ctx context.Context, b *bench) error {
 }
 
 // measureFillCost returns the cost for a starting agent to fill an empty cache: the CPU time of the agent, bridge and
-// MariaDB in seconds, and the peak memory of the agent and bridge in MiB.
+// database in seconds, and the peak memory of the agent and bridge in MiB.
 func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory float64, err error) {
 	p, err := b.newFixture(ctx, f.accounts, noClouddriver, f.populate)
 	if err != nil {
@@ -111,7 +112,7 @@ func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory f
 		return 0, 0, err
 	}
 	bridge, database := p.env.Bridges[0].PID, p.env.MySQL.PID
-	before := [2]float64{figure.CPUSeconds(bridge), figure.CPUSeconds(database)}
+	before := [2]float64{figure.CPUSeconds(bridge), testenv.DatabaseCPUTime(database).Seconds()}
 	if err := figure.ResetPeakMemory(bridge); err != nil {
 		return 0, 0, err
 	}
@@ -130,8 +131,8 @@ func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory f
 	}
 	agent := p.env.Agents[0].PID
 	used := [3]float64{figure.CPUSeconds(agent), figure.CPUSeconds(bridge) - before[0],
-		figure.CPUSeconds(database) - before[1]}
-	b.Logf("processor time: agent %.2f s, bridge %.2f s, MariaDB %.2f s", used[0], used[1], used[2])
+		testenv.DatabaseCPUTime(database).Seconds() - before[1]}
+	b.Logf("processor time: agent %.2f s, bridge %.2f s, database %.2f s", used[0], used[1], used[2])
 	cpu = used[0] + used[1] + used[2]
 	for _, pid := range []int{agent, bridge} {
 		_, peak, err := figure.ResidentMemory(pid)

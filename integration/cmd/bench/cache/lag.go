@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/integration/figure"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
@@ -36,7 +37,7 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 		Pods:         1,
 		Bytes:        objectBytes,
 	})[0]
-	// The baseline is the time for MariaDB alone to write a row, under the same load.
+	// The baseline is the time for the database alone to write a row, under the same load.
 	var rows []float64
 	writeCtx, stop := context.WithCancel(ctx)
 	baseline, writeCtx := errgroup.WithContext(writeCtx)
@@ -98,7 +99,7 @@ func (p *fixture) findMaxRate(ctx context.Context, applications []*fakekube.Appl
 		best = b.rate
 	}
 	b.Record(figure.Measurement{
-		Description: "highest rate tried that keeps p99 within 1 s, fleet, agent, bridge and MariaDB on one machine",
+		Description: "highest rate tried that keeps p99 within 1 s, fleet, agent, bridge and database on one machine",
 		Value:       best,
 		Unit:        "events/s",
 	})
@@ -115,7 +116,7 @@ func (p *fixture) churn(ctx context.Context, applications []*fakekube.Applicatio
 		return nil, nil, err
 	}
 	used := [4]float64{figure.CPUSeconds(p.env.Agents[0].PID), figure.CPUSeconds(p.env.Bridges[0].PID),
-		figure.CPUSeconds(p.env.MySQL.PID)}
+		testenv.DatabaseCPUTime(p.env.MySQL.PID).Seconds()}
 	defer p.startCPUProfile(fmt.Sprintf("fresh-%.0f", rate), p.bench.stepDuration)()
 	stepCtx, stop := context.WithTimeout(ctx, p.bench.stepDuration)
 	defer stop()
@@ -135,10 +136,10 @@ func (p *fixture) churn(ctx context.Context, applications []*fakekube.Applicatio
 		return nil, nil, err
 	}
 	seconds := p.bench.stepDuration.Seconds()
-	p.bench.Logf("%d changes made; processor: agent %.0f %%, bridge %.0f %%, MariaDB %.0f %% of a core", changes,
+	p.bench.Logf("%d changes made; processor: agent %.0f %%, bridge %.0f %%, database %.0f %% of a core", changes,
 		100*(figure.CPUSeconds(p.env.Agents[0].PID)-used[0])/seconds,
 		100*(figure.CPUSeconds(p.env.Bridges[0].PID)-used[1])/seconds,
-		100*(figure.CPUSeconds(p.env.MySQL.PID)-used[2])/seconds)
+		100*(testenv.DatabaseCPUTime(p.env.MySQL.PID).Seconds()-used[2])/seconds)
 	// Wait for pending changes, which are only measured when they commit.
 	if err := backoff.Sleep(ctx, 3*time.Second); err != nil {
 		return nil, nil, err

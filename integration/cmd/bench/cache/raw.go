@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 const (
@@ -79,13 +79,10 @@ func (t *rawTable) read(ctx context.Context, db *sql.DB) error {
 }
 
 // upsertRaw writes the rows to empty copies of their tables with plain multi-row upserts, and returns the elapsed time.
-func upsertRaw(ctx context.Context, dsn string, tables []rawTable) (time.Duration, error) {
-	config, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		return 0, err
-	}
-	config.InterpolateParams = true
-	db, err := sql.Open("mysql", config.FormatDSN())
+func upsertRaw(ctx context.Context, server testenv.MySQLServer, tables []rawTable) (time.Duration, error) {
+	// These are the fastest modes of the drivers.
+	db, err := testenv.OpenDatabase(server.DSN +
+		server.Pick("?interpolateParams=true", "&default_query_exec_mode=cache_statement"))
 	if err != nil {
 		return 0, err
 	}
@@ -93,7 +90,8 @@ func upsertRaw(ctx context.Context, dsn string, tables []rawTable) (time.Duratio
 	db.SetMaxOpenConns(rawConnections)
 	db.SetMaxIdleConns(rawConnections)
 	for _, t := range tables {
-		for _, statement := range []string{"DROP TABLE IF EXISTS `raw_%s`", "CREATE TABLE `raw_%[1]s` LIKE `%[1]s`"} {
+		for _, statement := range []string{"DROP TABLE IF EXISTS `raw_%s`",
+			server.Pick("CREATE TABLE `raw_%[1]s` LIKE `%[1]s`", "CREATE TABLE raw_%[1]s (LIKE %[1]s INCLUDING ALL)")} {
 			if _, err := db.ExecContext(ctx, fmt.Sprintf(statement, t.name)); err != nil {
 				return 0, err
 			}
@@ -104,17 +102,20 @@ func upsertRaw(ctx context.Context, dsn string, tables []rawTable) (time.Duratio
 	g.SetLimit(rawConnections)
 	for _, t := range tables {
 		for first := 0; first < len(t.rows); first += rawRowsPerStatement {
-			g.Go(func() error { return t.upsert(ctx, db, t.rows[first:min(first+rawRowsPerStatement, len(t.rows))]) })
+			g.Go(func() error {
+				return t.upsert(ctx, db, server, t.rows[first:min(first+rawRowsPerStatement, len(t.rows))])
+			})
 		}
 	}
 	err = g.Wait()
 	return time.Since(began), err
 }
 
-func (t *rawTable) upsert(ctx context.Context, db *sql.DB, rows [][]any) error {
+func (t *rawTable) upsert(ctx context.Context, db *sql.DB, server testenv.MySQLServer, rows [][]any) error {
+	key := "id, agent"
 	update := "application = VALUES(application), body_hash = VALUES(body_hash), body = VALUES(body), last_updated = VALUES(last_updated)"
 	if strings.HasSuffix(t.name, "_rel") {
-		update = "last_updated = VALUES(last_updated)"
+		key, update = "uuid", "last_updated = VALUES(last_updated)"
 	}
 	tuple := ",(" + strings.Repeat(",?", t.columns)[1:] + ")"
 	args := make([]any, 0, len(rows)*t.columns)
@@ -122,22 +123,27 @@ func (t *rawTable) upsert(ctx context.Context, db *sql.DB, rows [][]any) error {
 		args = append(args, r...)
 	}
 	_, err := db.ExecContext(ctx, "INSERT INTO `raw_"+t.name+"` VALUES "+strings.Repeat(tuple, len(rows))[1:]+
-		" ON DUPLICATE KEY UPDATE "+update, args...)
+		server.Pick(" ON DUPLICATE KEY UPDATE "+update, " ON CONFLICT ("+key+") DO UPDATE SET "+
+			strings.NewReplacer("VALUES(", "excluded.", ")", "").Replace(update)), args...)
 	return err
 }
 
 // measureRawCommits repeatedly rewrites one row until ctx is done, and returns the duration of each write in seconds.
 func (p *fixture) measureRawCommits(ctx context.Context) (took []float64, err error) {
 	const table = "raw_commits"
-	for _, statement := range []string{"DROP TABLE IF EXISTS " + table, "CREATE TABLE " + table + " LIKE cats_v1_pod"} {
+	server := p.env.MySQL
+	for _, statement := range []string{"DROP TABLE IF EXISTS " + table,
+		"CREATE TABLE " + table + server.Pick(" LIKE cats_v1_pod", " (LIKE cats_v1_pod INCLUDING ALL)")} {
 		if _, err := p.db.ExecContext(ctx, statement); err != nil {
 			return nil, err
 		}
 	}
 	for n := 0; ctx.Err() == nil; n++ {
 		began := time.Now()
-		if _, err = p.db.ExecContext(ctx, "REPLACE INTO "+table+
-			" (id, agent, application, body_hash, body, last_updated) VALUES ('row', 'agent', 'application', ?, ?, ?)",
+		if _, err = p.db.ExecContext(ctx, server.Pick("REPLACE", "INSERT")+" INTO "+table+
+			" (id, agent, application, body_hash, body, last_updated) VALUES ('row', 'agent', 'application', ?, ?, ?)"+
+			server.Pick("", ` ON CONFLICT (id, agent) DO UPDATE SET body_hash = excluded.body_hash, body = excluded.body,
+ last_updated = excluded.last_updated`),
 			fmt.Sprint(n), strings.Repeat("x", objectBytes), n); err != nil {
 			break
 		}

@@ -48,7 +48,7 @@ func measureWriter(ctx context.Context, b *bench) error {
 		l.Met = figure.AtLeast(l.Value, max(0.8*l.Baseline, 3000))
 		b.Record(l)
 		b.Record(figure.Measurement{
-			Description: "… MariaDB's processor time for a row and its link",
+			Description: "… the database's processor time for a row and its link",
 			Value:       ours["server-µs/row"],
 			Unit:        "µs",
 			Baseline:    raw["server-µs/row"],
