@@ -5,11 +5,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // administrationUsers holds a browser of an operator, and clients for each role.
@@ -33,7 +35,8 @@ func TestAdministrationPages(t *testing.T) {
 		manager: f.logIn(f.createToken("account-manager", "prod-eu-*")), viewer: f.logIn(f.createToken("viewer", "")),
 	}
 	for _, step := range []func(*fixture, administrationUsers){
-		freezeAccounts, checkFreezeRoles, liftFreeze, checkAgentsPage, checkDoctorPage, checkAuditPage, revokeTokens,
+		freezeAccounts, checkFreezeRoles, liftFreeze, checkAgentsPage, checkDoctorPage, checkAuditPage,
+		checkThousandsOfAgents, revokeTokens,
 	} {
 		step(f, users)
 	}
@@ -164,6 +167,26 @@ func checkAuditPage(f *fixture, u administrationUsers) {
 		u.viewer.expectGet("/console/audit?"+query, http.StatusOK, texts...)
 	}
 	u.viewer.expectGet("/console/audit?before=x", http.StatusBadRequest, "must be the ID")
+}
+
+// checkThousandsOfAgents stores fake agents of another bridge. Three of them are outdated.
+func checkThousandsOfAgents(f *fixture, u administrationUsers) {
+	f.db.Exec(f.t, `INSERT INTO fairlead_bridge (name, version, address, agents, started, heartbeat)
+ VALUES ('other', 'v1.2.0', '', '', 1, ?)`, time.Now().Add(time.Hour).UnixMilli())
+	var rows []string
+	for i := range 3000 {
+		version := map[bool]string{true: "v1.0.0", false: "v1.2.0"}[i%1000 == 999]
+		rows = append(rows, fmt.Sprintf(
+			`('s%d', 'other', 'edge-%04[1]d', 'i%[1]d', '', '', '%s', %d, TRUE, '[]', %d, FALSE)`,
+			i, version, link.Current, time.Now().UnixMilli()))
+	}
+	f.db.Exec(f.t, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place, version, capability,
+ dynamic, patterns, since, closing) VALUES `+strings.Join(rows, ", "))
+	u.open("/console/agents")
+	u.expectVisible("main", "3,005 agents (showing the first 100)", "v1.0.0 3 agents 3 outdated", "edge-2999",
+		"!edge-2998", "Show more")
+	u.saveScreenshots("agents-fleet")
+	u.viewer.expectGet("/console/agents?q=edge-2998", http.StatusOK, "1 of 3,005 agents")
 }
 
 func revokeTokens(f *fixture, u administrationUsers) {

@@ -78,7 +78,8 @@ func (c *Console) handleAgents(req *pageRequest) error {
 				a.GetAccounts()...))
 	})
 	slices.SortStableFunc(matching, func(a, b *adminv1.Agent) int {
-		return cmp.Or(compareBool(b.GetRefused(), a.GetRefused()), compareBool(a.GetOutdated() == "", b.GetOutdated() == ""),
+		return cmp.Or(compareBool(b.GetRefused(), a.GetRefused()),
+			compareBool(a.GetOutdated() == "", b.GetOutdated() == ""),
 			cmp.Compare(rank[versionOf(a)], rank[versionOf(b)]))
 	})
 	p.Agents = limitRows(&p.table, matching, len(all))

@@ -18,7 +18,7 @@ import (
 
 const (
 	freezeTimeLayout = "2006-01-02 15:04"
-	// maxFreezePatterns and maxFreezeDuration are the limits of FreezeAccounts. The form checks them before the preview.
+	// maxFreezePatterns and maxFreezeDuration are the limits of FreezeAccounts, which the preview also checks.
 	maxFreezePatterns, maxFreezeDuration = 100, 366 * 24 * time.Hour
 )
 

@@ -22,7 +22,8 @@ type managedGroup struct {
 
 // loadManagedGroup returns a group's definition, or an error if the user may not manage the group.
 func (c *Console) loadManagedGroup(req *pageRequest, name string) (g managedGroup, err error) {
-	r, err := c.api.GetGroupDefinition(req.Context(), connect.NewRequest(&adminv1.GetGroupDefinitionRequest{Name: name}))
+	r, err := c.api.GetGroupDefinition(req.Context(),
+		connect.NewRequest(&adminv1.GetGroupDefinitionRequest{Name: name}))
 	if err != nil {
 		return g, err
 	}

@@ -126,7 +126,8 @@ func editGroupWithEverySetting(f *fixture, b *browser) {
 
 	// A form that lacks inputs, such as one from another bridge version, keeps their settings.
 	var current struct{ Definition, Revision string }
-	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("GetGroupDefinition", map[string]any{"name": "full"})), &current))
+	body := f.callAdmin("GetGroupDefinition", map[string]any{"name": "full"})
+	must.NoError(f.t, json.Unmarshal([]byte(body), &current))
 	f.logIn(f.adminToken()).previewAndConfirm("/console/groups/full/edit",
 		url.Values{"base": {current.Definition}, "revision": {current.Revision}, "maxConcurrent": {"3"}})
 	f.expectDefinition("full", definition)
@@ -168,7 +169,8 @@ func checkGroupRoles(f *fixture, _ *browser) {
 
 	// The manager has permission on the name of this group, but not on its member.
 	var shops struct{ Revision string }
-	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("GetGroupDefinition", map[string]any{"name": "shops"})), &shops))
+	body := f.callAdmin("GetGroupDefinition", map[string]any{"name": "shops"})
+	must.NoError(f.t, json.Unmarshal([]byte(body), &shops))
 	for _, user := range []*httpClient{viewer, manager} {
 		for _, action := range []string{"edit", "delete", "drift", "sync"} {
 			user.expectGet("/console/groups/shops/"+action, http.StatusForbidden)

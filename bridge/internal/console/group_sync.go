@@ -143,7 +143,8 @@ func (p *syncPage) foldRows(membersByOutcome map[syncOutcome][]string) (rows []s
 	for outcome, members := range membersByOutcome {
 		key := outcome.result + "\n" + strings.Join(members, "\n")
 		if _, found := indexByKey[key]; !found {
-			indexByKey[key], rows = len(rows), append(rows, syncRow{Result: outcome.result, Members: newNameList(members)})
+			indexByKey[key] = len(rows)
+			rows = append(rows, syncRow{Result: outcome.result, Members: newNameList(members)})
 		}
 		row := &rows[indexByKey[key]]
 		row.Resources = append(row.Resources, formatResourceKey(outcome.resource))

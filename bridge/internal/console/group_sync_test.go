@@ -35,7 +35,7 @@ type fakeConfigMaps struct {
 	live sync.Map
 	// failures has a *linkv1.Failure for the dry runs and changes of an account.
 	failures sync.Map
-	// operations is locked to hold back all operations, and writes to hold back dry runs and changes.
+	// operations is locked to hold back all operations, and writes to hold back only changes.
 	operations, writes sync.Mutex
 }
 
@@ -43,7 +43,7 @@ func (c *fakeConfigMaps) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	c.operations.Lock()
 	defer c.operations.Unlock()
 	op, account := start.GetOperation(), start.GetAccount()
-	if op.GetGet() == nil {
+	if op.GetApply() != nil {
 		c.writes.Lock()
 		defer c.writes.Unlock()
 	}
@@ -163,7 +163,7 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 		}
 	}
 	checkSlowSync(f, clusters, late)
-	checkSyncStopsOnRevocation(f, clusters, late)
+	checkSyncStopsOnRevocation(f, clusters, changed[0], missing)
 }
 
 // checkSlowSync starts a sync of an account while the clusters do not respond, and disconnects.
@@ -194,22 +194,30 @@ func checkSlowSync(f *fixture, clusters *fakeConfigMaps, account string) {
 	f.waitForSyncs("complete complete")
 }
 
-func checkSyncStopsOnRevocation(f *fixture, clusters *fakeConfigMaps, account string) {
-	clusters.live.Delete(account)
+// checkSyncStopsOnRevocation revokes a user's token during the first wave of the user's sync.
+func checkSyncStopsOnRevocation(f *fixture, clusters *fakeConfigMaps, first, second string) {
+	clusters.live.Delete(first)
+	clusters.live.Delete(second)
 	clusters.writes.Lock()
-	defer clusters.writes.Unlock()
+	release := sync.OnceFunc(clusters.writes.Unlock)
+	defer release()
 	var user struct{ ID, Token string }
 	must.NoError(f.t, json.Unmarshal([]byte(f.callAdmin("CreateToken", map[string]any{"role": "operator"})), &user))
-	if _, body := f.WithToken(user.Token).Post("/fairlead.admin.v1.AdminService/SyncGroup",
-		`{"group":"shops","accounts":["`+account+`"],"noWait":true}`); !strings.Contains(body, "rolloutId") {
+	if _, body := f.WithToken(user.Token).Post("/fairlead.admin.v1.AdminService/SyncGroup", fmt.Sprintf(
+		`{"group":"shops","accounts":[%q,%q],"noWait":true}`, first, second)); !strings.Contains(body, "rolloutId") {
 		f.t.Fatalf("want the ID of the rollout, got %s", body)
 	}
-	f.waitForSyncs("complete complete running")
 	f.callAdmin("RevokeToken", map[string]any{"id": user.ID})
-	f.WaitFor("the sync has stopped", func() bool {
-		return len(f.db.QueryStrings(f.t, `SELECT id FROM fairlead_group_change
- WHERE verb = 'sync' AND state IN ('stopped', 'refused') AND plan LIKE '%canceled%'`)) == 1
+	f.WaitFor("the sync is stopping", func() bool {
+		return len(f.db.QueryStrings(f.t, `SELECT id FROM fairlead_group_change WHERE plan LIKE '%was canceled%'`)) > 0
 	})
+	release()
+	f.WaitFor("the sync has ended", func() bool {
+		return len(f.db.QueryStrings(f.t, `SELECT id FROM fairlead_group_change WHERE state = 'running'`)) == 0
+	})
+	if _, isChanged := clusters.live.Load(second); isChanged {
+		f.t.Error("the sync changed its second wave after the token was revoked")
+	}
 }
 
 func TestDriftPage_ReplacesWaitingMessageWithResult(t *testing.T) {

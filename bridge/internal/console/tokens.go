@@ -63,7 +63,8 @@ func (c *Console) listTokens(req *pageRequest) (rows []tokenRow, err error) {
 		case t.GetExpires() != nil && t.GetExpires().AsTime().Before(time.Now()) && t.GetUsed() == 0:
 			row.Status = "expired"
 		}
-		row.CanRevoke = req.user.Role == identity.RoleOperator || t.GetRole() == "" && req.user.CanGrant(t.GetAccounts())
+		row.CanRevoke = req.user.Role == identity.RoleOperator ||
+			t.GetRole() == "" && req.user.CanGrant(t.GetAccounts())
 		rows = append(rows, row)
 	}
 	return rows, nil

@@ -68,7 +68,8 @@ func TestRegistry_MergesDynamicAndConfiguredGroups(t *testing.T) {
 	}
 	for definition, want := range map[string]error{"": ErrInvalidDefinition, "FILE": ErrDefinedInConfig,
 		"EU": ErrInvalidDefinition} {
-		if _, err := r.Set(ctx, definition, "ada", Precondition{}, allowAll); !errors.Is(err, want) || len(*stored) != 1 {
+		_, err := r.Set(ctx, definition, "ada", Precondition{}, allowAll)
+		if !errors.Is(err, want) || len(*stored) != 1 {
 			t.Errorf("%q: %v", definition, err)
 		}
 	}

@@ -83,7 +83,8 @@ func (b *BackgroundSyncs) Start(ctx context.Context, name string, accounts []str
 			}
 			cancel()
 		})
-		res, err := b.groups.sync(syncCtx, name, accounts, false, func(id string) { job.reply(syncReply{rolloutID: id}) })
+		res, err := b.groups.sync(syncCtx, name, accounts, false,
+			func(id string) { job.reply(syncReply{rolloutID: id}) })
 		if err != nil {
 			b.groups.Log.Warn("a background sync failed", "group", name, "error", err.Error())
 		}
