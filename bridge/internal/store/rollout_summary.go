@@ -33,6 +33,27 @@ func (s *Store) SucceededRollouts(ctx context.Context, startedAfter int64) ([]Ro
 		RollbackVerb)
 }
 
+// hasFailedMembers matches the plan of a partial rollout in which members failed, and were not only skipped. Release
+// 0.2.0 stored no phases, so all of its partial rollouts match.
+const hasFailedMembers = `(plan LIKE '%"phase":"failed"%' OR plan NOT LIKE '%"phase":"%')`
+
+// HaltedOrFailedRollouts is like HaltedRollouts, but also returns the partial rollouts in which members failed.
+func (s *Store) HaltedOrFailedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
+	return s.rolloutSummaries(ctx, `SELECT id, grp, verb, target, began FROM fairlead_group_change
+ WHERE state IN ('stopped', 'interrupted', 'running', 'partial') AND seen > `+nowExpression+` - ?
+ AND (state <> 'running' OR plan LIKE '%"reason":"paused%')
+ AND (state <> 'partial' OR (verb <> ? AND `+hasFailedMembers+`)) ORDER BY began DESC, id LIMIT ?`,
+		window.Milliseconds(), RollbackVerb, limit)
+}
+
+// RolloutsWithoutFailures is like SucceededRollouts, but ignores the partial rollouts in which members failed, and
+// those that skipped members because they failed in an earlier stage of the pipeline.
+func (s *Store) RolloutsWithoutFailures(ctx context.Context, startedAfter int64) ([]RolloutSummary, error) {
+	return s.rolloutSummaries(ctx, `SELECT '', grp, verb, target, MAX(began) FROM fairlead_group_change
+ WHERE began > ? AND verb <> ? AND (state = 'complete' OR (state = 'partial' AND NOT `+hasFailedMembers+`
+ AND plan NOT LIKE '%failed earlier in this pipeline%')) GROUP BY grp, verb, target`, startedAfter, RollbackVerb)
+}
+
 func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any) (list []RolloutSummary, err error) {
 	err = s.eachRow(ctx, query, args, func(rows *sql.Rows) error {
 		var r RolloutSummary

@@ -49,6 +49,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"previous states keep their first writer":                           testPreviousStateWriters,
 		"previous states are re-encrypted":                                  testPreviousStatesReencrypted,
 		"previous states are bounded by age and size":                       testPreviousStatesBounded,
+		"partial rollouts with failures are found":                          testPartialRolloutSummaries,
 		"rollbacks are found and reopened":                                  testRollbacks,
 		"stable group objects are kept":                                     testStableGroupObjectsAreKept,
 		"group objects are bounded by count":                                testGroupObjectsBoundedByCount,

@@ -76,7 +76,8 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
 	defer cancel()
-	halted, err := findUnresolvedRollouts(ctx, h.Groups, h.History, problemTTL)
+	halted, err := findUnresolvedRollouts(ctx, h.Groups, problemTTL, h.History.HaltedOrFailedRollouts,
+		h.History.RolloutsWithoutFailures)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +106,10 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 // set and the rollout neither changed that account nor failed in it.
 func rolloutProblem(s group.RolloutStatus, account string, now time.Time) *adminv1.RolloutProblem {
 	warning, found := rolloutWarning(s)
+	if !found && s.State == string(rollout.Partial) {
+		found = slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed })
+		warning.Fix = `run "fairlead group show ` + rolloutArguments(s) + `" for details, then deploy again`
+	}
 	isAffected := func(m rollout.Member) bool { return m.Name == account && (m.Changed || m.Phase == rollout.Failed) }
 	if !found || account != "" && !slices.ContainsFunc(s.Members, isAffected) {
 		return nil

@@ -23,6 +23,8 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 		{name: "paused", state: "running", reason: "paused: Orca does not poll", want: "paused"},
 		{name: "running", state: "running"},
 		{name: "complete", state: "complete"},
+		{name: "partial", state: "partial", want: "partial"},
+		{name: "partial and rolled back", state: "partial", rollback: complete, want: "rolled_back"},
 		{name: "rolled back", state: "stopped", rollback: complete, want: "rolled_back"},
 		{name: "rolled back two days ago", state: "stopped", rollback: complete, age: 48 * time.Hour},
 		{name: "incomplete rollback", state: "complete", rollback: incomplete, age: 48 * time.Hour,
@@ -37,6 +39,18 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}
 		if got := rolloutProblem(status, c.account, now).GetState(); got != c.want {
 			t.Errorf("%s: state = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestPartialRollout_IsAProblemOnlyWithFailuresAndNeverAWarning(t *testing.T) {
+	for _, phase := range []rollout.Phase{rollout.Failed, rollout.Skipped} {
+		status := group.RolloutStatus{State: "partial", Members: []rollout.Member{{Name: "a", Phase: phase}}}
+		if problem := rolloutProblem(status, "", time.Now()); (problem != nil) != (phase == rollout.Failed) {
+			t.Errorf("%s member: problem = %v", phase, problem)
+		}
+		if warning, found := rolloutWarning(status); found {
+			t.Errorf("%s member: warning = %v", phase, warning)
 		}
 	}
 }

@@ -30,15 +30,18 @@ const (
 type History interface {
 	HaltedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
 	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
+	HaltedOrFailedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
+	RolloutsWithoutFailures(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)
 }
 
 // Warning describes a rollout that needs attention, and the command to run next.
 type Warning struct{ Text, Fix string }
 
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
-// first. The number of queries does not depend on the number of groups.
+// first. The number of queries does not depend on the number of groups. A partial rollout counts as a success, because
+// a warning changes the exit code of "fairlead status".
 func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
-	halted, err := findUnresolvedRollouts(ctx, groups, history, warningTTL)
+	halted, err := findUnresolvedRollouts(ctx, groups, warningTTL, history.HaltedRollouts, history.SucceededRollouts)
 	if err != nil {
 		return nil, err
 	}
@@ -59,15 +62,17 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 	return warnings, nil
 }
 
-// findUnresolvedRollouts returns the rollouts of existing groups that halted within window, and that no later rollout
-// has resolved.
-func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history History,
-	window time.Duration) ([]store.RolloutSummary, error) {
-	halted, err := history.HaltedRollouts(ctx, window, maxHaltedRollouts)
+// findUnresolvedRollouts returns the rollouts of existing groups that findHalted finds within window, and that no
+// later rollout from findSucceeded has resolved.
+func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window time.Duration,
+	findHalted func(context.Context, time.Duration, int) ([]store.RolloutSummary, error),
+	findSucceeded func(context.Context, int64) ([]store.RolloutSummary, error),
+) ([]store.RolloutSummary, error) {
+	halted, err := findHalted(ctx, window, maxHaltedRollouts)
 	if err != nil || len(halted) == 0 {
 		return nil, err
 	}
-	succeeded, err := history.SucceededRollouts(ctx, halted[len(halted)-1].StartedAt)
+	succeeded, err := findSucceeded(ctx, halted[len(halted)-1].StartedAt)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +87,7 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, history H
 
 func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
-	arguments := shell.Quote(s.Group) + " --rollout " + shell.Quote(s.ID)
+	arguments := rolloutArguments(s)
 	switch outcome := rollout.Outcome(s.State); {
 	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
 		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
@@ -110,6 +115,11 @@ func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 		Text: text,
 		Fix:  `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
 	}, true
+}
+
+// rolloutArguments returns the arguments that select a rollout in a command.
+func rolloutArguments(s group.RolloutStatus) string {
+	return shell.Quote(s.Group) + " --rollout " + shell.Quote(s.ID)
 }
 
 // rollbackFix returns what to do about a rollout that has a rollback. arguments select the rollout in a command.

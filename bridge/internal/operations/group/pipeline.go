@@ -67,6 +67,7 @@ func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s
 				if _, alreadyExcluded := s.excludedMembers[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
 					s.failedMemberCount++
 				}
+				// The query of store.RolloutsWithoutFailures searches for this wording.
 				s.excludedMembers[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
 					row.Target, m.Reason)
 			case m.Changed && m.Phase != rollout.Healthy:

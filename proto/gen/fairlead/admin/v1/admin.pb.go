@@ -8658,7 +8658,7 @@ type RolloutProblem struct {
 	User      string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
 	Execution string                 `protobuf:"bytes,6,opt,name=execution,proto3" json:"execution,omitempty"`
 	Updated   *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=updated,proto3" json:"updated,omitempty"`
-	// One of stopped, interrupted, paused, rolled_back or rollback_incomplete.
+	// One of stopped, interrupted, paused, partial, rolled_back or rollback_incomplete.
 	State  string `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	Reason string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The first member that failed, or the requested account if it failed, and the reason. Empty if no member failed.
