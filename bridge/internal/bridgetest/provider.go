@@ -48,6 +48,8 @@ type ProviderBehavior struct {
 	Claims map[string]any
 	// IsDown makes every request fail.
 	IsDown bool
+	// HasUnavailableKey makes requests for keys fail, and gives ID tokens a signature that no cached key verifies.
+	HasUnavailableKey bool
 	// AsksConsent shows a page with the link "#approve" instead of redirecting immediately.
 	AsksConsent bool
 	// AuthorizationError and TokenError are the OAuth error codes to return.
@@ -121,7 +123,7 @@ func (p *FakeProvider) serve(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.behavior.IsDown || r.ParseForm() != nil:
+	case p.behavior.IsDown || p.behavior.HasUnavailableKey && r.URL.Path == "/keys" || r.ParseForm() != nil:
 		http.Error(w, "no healthy upstream", http.StatusServiceUnavailable)
 	case r.URL.Path == "/.well-known/openid-configuration":
 		respond(w, http.StatusOK, map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize",
@@ -207,6 +209,9 @@ func (p *FakeProvider) issueTokens(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
+	}
+	if p.behavior.HasUnavailableKey {
+		idToken = idToken[:strings.LastIndex(idToken, ".")+1] + "AAAA"
 	}
 	p.stats.Secrets = append(p.stats.Secrets, idToken)
 	respond(w, http.StatusOK, map[string]any{"access_token": "unused", "token_type": "Bearer", "id_token": idToken,

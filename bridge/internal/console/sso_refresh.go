@@ -42,7 +42,8 @@ type sessionRefresh struct {
 }
 
 // refreshSession renews a session if that is due, so that changes at the provider take effect. If the refresh fails,
-// the session lasts until it expires. The cookie then stays unchanged, because another bridge may just have renewed it.
+// the session lasts until it expires. If the provider issued no tokens, the cookie stays unchanged, because another
+// bridge may just have renewed it.
 func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s session) session {
 	now := time.Now()
 	if c.opts.SSO == nil || s.Refresh == nil || now.Before(s.Refresh.At) || !now.Before(s.Refresh.Until) {
@@ -56,6 +57,13 @@ func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s sessi
 	if isClaimError(err) {
 		c.clearSession(w, r)
 		return session{}
+	}
+	if errors.Is(err, identity.ErrUnavailable) && tokens.RefreshToken != "" && tokens.RefreshToken != s.Refresh.Token {
+		// The provider has consumed the old refresh token. The new ID token is not verified, so keep the identity and
+		// the expiry.
+		s.Refresh = &sessionRefresh{Token: tokens.RefreshToken, At: time.Now().Add(refreshRetryDelay),
+			Until: s.Refresh.Until}
+		err = errors.Join(err, c.saveSession(w, r, s))
 	}
 	if err == nil && user.Name != s.UserName {
 		err = errors.New("the identity provider returned a token for another user")

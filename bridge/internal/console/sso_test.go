@@ -49,6 +49,7 @@ func TestSSO_WithFakeProvider(t *testing.T) {
 		{"RejectsForeignExpiredAndReplayedState", ssoFixture.testState},
 		{"LimitsCookies", ssoFixture.testCookieLimits},
 		{"RefreshesOnce", ssoFixture.testRefresh},
+		{"KeepsRotatedRefreshToken", ssoFixture.testRotatedRefreshToken},
 		{"EndsSessions", ssoFixture.testSessionEnd},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -306,6 +307,21 @@ func (f ssoFixture) testRefresh(t *testing.T) {
 		_, page := client.get("/console/operations")
 		return strings.Contains(page, "Log out")
 	})
+}
+
+func (f ssoFixture) testRotatedRefreshToken(t *testing.T) {
+	client, before := f.logInWithSSO(), f.provider.Stats().Refreshes
+	f.provider.Set(behavior{Claims: inGroups("staff").Claims, HasUnavailableKey: true})
+	f.ageSession(client, "at")
+	expectRole(client, "operator")
+	f.ageSession(client, "at", "ends")
+	expectRole(client, "")
+	f.provider.Set(inGroups("staff"))
+	f.ageSession(client, "at")
+	expectRole(client, "viewer")
+	if n := f.provider.Stats().Refreshes - before; n < 3 {
+		t.Errorf("%d refreshes, want one for each of three refresh tokens", n)
+	}
 }
 
 func (f ssoFixture) testSessionEnd(t *testing.T) {
