@@ -110,6 +110,10 @@ type rollbackPage struct {
 	IsIncomplete bool
 }
 
+// AllowsPartial reports whether the page warns that some clusters may keep the change, so that the confirmation allows
+// a partial rollback.
+func (p rollbackPage) AllowsPartial() bool { return p.IsIncomplete || p.Prediction == "" }
+
 func (c *Console) renderRollback(req *pageRequest, status int, p rollbackPage) error {
 	return c.render(req, status, "rollout_rollback", page{Title: "Roll back rollout", ActiveTab: "rollouts", Body: p,
 		DisableAutoRefresh: true})
