@@ -49,6 +49,8 @@ const (
 	accountTTL = 10 * time.Minute
 )
 
+const outdatedReason = "the bridge has not refreshed its index of the account"
+
 // Staleness says which of an account's cached rows may be outdated. The zero value means none.
 type Staleness struct {
 	// Reason applies to all rows, such as "the account is disconnected".
@@ -110,10 +112,23 @@ func (s Assessor) Assess(a Account) *AssessedAccount {
 	if s.Staleness != nil {
 		assessed.staleness = s.Staleness(a.Name)
 	}
-	if assessed.staleness.Reason == "" && s.Now.Sub(a.CheckedAt) > accountTTL {
-		assessed.staleness.Reason = "the bridge has not refreshed its index of the account"
+	if assessed.staleness.Reason == "" && s.isExpired(a) {
+		assessed.staleness.Reason = outdatedReason
 	}
 	return assessed
+}
+
+func (s Assessor) isExpired(a Account) bool { return s.Now.Sub(a.CheckedAt) > accountTTL }
+
+// CountOutdated counts the accounts that are stale only because the index has not refreshed them. Nothing else reports
+// a problem with such an account, unlike a disconnected one, so a result that includes it is incomplete.
+func (s Assessor) CountOutdated(accounts []Account) (n int) {
+	for _, a := range accounts {
+		if s.isExpired(a) && s.Assess(a).staleness.Reason == outdatedReason {
+			n++
+		}
+	}
+	return n
 }
 
 // Find returns a resource, and reports whether the account has it.

@@ -148,6 +148,16 @@ func (x *Index) View(ctx context.Context, s Selection) View {
 	}
 }
 
+// AccountsWith returns the loaded accounts in which an application has workloads. It does not wait for the others.
+func (x *Index) AccountsWith(application string) (names []string) {
+	for _, a := range x.snapshot(Selection{}).Accounts {
+		if len(a.table.workloadsOf(application)) > 0 {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
 // request records a use of the index, and wakes Run. The accounts of the newest request come first.
 func (x *Index) request(s Selection, now time.Time) {
 	x.mu.Lock()

@@ -22,6 +22,22 @@ func job(name, created, status, owner string) string {
 		name, created, owner, status)
 }
 
+// crashingPod returns a pod of the application "web". metadata holds additional fields, each after a comma.
+func crashingPod(phase, metadata string) string {
+	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"web-0","namespace":"shop"%s},
+"spec":{"containers":[{"name":"app","image":"tool:7"}]},"status":{"phase":%q,
+"containerStatuses":[{"name":"app","state":{"waiting":{"reason":"CrashLoopBackOff"}}}]}}`, metadata, phase)
+}
+
+func TestVersions_UsePodImagesOnlyWithoutController(t *testing.T) {
+	for want, manifests := range map[string][]string{"7 in 1 cluster": nil, "1 in 1 cluster": web("1", 1, 0)} {
+		account := newTestAccount(t, "prod", append(manifests, crashingPod("Running", ""))...)
+		if versions, _ := (Assessor{Now: time.Now()}).Versions([]Account{account}, "web"); Summarize(versions) != want {
+			t.Errorf("got %q, want %q", Summarize(versions), want)
+		}
+	}
+}
+
 func TestApplications_AssessHealth(t *testing.T) {
 	const (
 		cronJob   = `{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"web","namespace":"shop"}}`
@@ -62,6 +78,14 @@ func TestApplications_AssessHealth(t *testing.T) {
 			manifests: []string{cronJob, job("web-1", "01", failed, "web"), job("web-2", "02", succeeded, "web")}},
 		"CronJob runs after a failure": {want: Failed, reason: `job "web-1": Job failed: BackoffLimitExceeded`,
 			manifests: []string{cronJob, job("web-1", "01", failed, "web"), job("web-2", "02", "{}", "web")}},
+		"bare pod crashes": {want: Degraded, reason: "(CrashLoopBackOff)",
+			manifests: append(deployment(0, 0, 0), crashingPod("Running", ""))},
+		"pod of a custom resource crashes": {want: Degraded, reason: "(CrashLoopBackOff)",
+			manifests: []string{crashingPod("Running",
+				`,"ownerReferences":[{"apiVersion":"example.com/v1","kind":"DB","name":"web","controller":true}]`)}},
+		"bare pod has ended": {want: Healthy, manifests: append(deployment(0, 0, 0), crashingPod("Failed", ""))},
+		"bare pod is being deleted": {want: Healthy, manifests: append(deployment(0, 0, 0),
+			crashingPod("Running", `,"deletionTimestamp":"2026-01-01T00:00:00Z"`))},
 		"Job was repeated": {want: Healthy,
 			manifests: []string{job("web-v000", "01", failed, ""), job("web-v001", "02", succeeded, "")}},
 	} {

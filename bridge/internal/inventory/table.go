@@ -195,13 +195,13 @@ func (t *table) decidesCronJob(a, b *record) bool {
 	return a.created > b.created
 }
 
-// selectWorkloads finds the workloads without an indexed owner. It omits history: ReplicaSets that were scaled down,
-// and all but the newest Job of each Spinnaker cluster.
+// selectWorkloads finds the workloads and pods without an indexed owner. It omits history: ReplicaSets that were scaled
+// down, finished pods, and all but the newest Job of each Spinnaker cluster.
 func (t *table) selectWorkloads() {
 	newestJobs := map[[3]textID]int{}
 	for i := range t.records {
 		r := &t.records[i]
-		if r.owner != none || r.kind() == kindPod || r.kind() == kindNamespace || r.has(flagScaledDown) ||
+		if r.owner != none || t.isFinishedPod(r) || r.kind() == kindNamespace || r.has(flagScaledDown) ||
 			t.text(r.application) == "" {
 			continue
 		}
@@ -217,4 +217,10 @@ func (t *table) selectWorkloads() {
 		}
 		t.workloads = append(t.workloads, int32(i))
 	}
+}
+
+// isFinishedPod reports whether r is a pod that has ended or is being deleted.
+func (t *table) isFinishedPod(r *record) bool {
+	phase := t.text(r.phase)
+	return r.kind() == kindPod && (phase == "Succeeded" || phase == "Failed" || r.has(flagDeleting))
 }

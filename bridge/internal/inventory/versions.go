@@ -94,24 +94,40 @@ func (t *table) workloadsOf(application string) (workloads []int32) {
 	return workloads
 }
 
-// images returns the images in the specs of workloads, and those that a rollout is still replacing. A Job records a
-// past run, so its images count only if there is no other workload.
+// images returns the images in the specs of workloads, and those that a rollout is still replacing. It considers only
+// the workloads with the highest imagePriority.
 func (t *table) images(workloads []int32) (current, previous []string) {
-	hasOnlyJobs := !slices.ContainsFunc(workloads, func(i int32) bool { return t.records[i].kind() != kindJob })
+	priority := 0
+	for _, i := range workloads {
+		priority = max(priority, t.records[i].imagePriority())
+	}
 	for _, i := range workloads {
 		r := &t.records[i]
-		if r.kind() == kindJob && !hasOnlyJobs {
+		if r.imagePriority() < priority {
 			continue
 		}
 		current = append(current, imagesOf(t.text(r.containers))...)
 		// Until the controller has seen a new spec, its status does not say that it is updating.
-		if r.has(flagUpdating) || r.kind() != kindJob && t.text(r.reason) != "" {
+		if r.has(flagUpdating) || r.kind() != kindJob && r.kind() != kindPod && t.text(r.reason) != "" {
 			previous = append(previous, t.replacedImages(i)...)
 		}
 	}
 	slices.Sort(current)
 	slices.Sort(previous)
 	return slices.Compact(current), slices.Compact(previous)
+}
+
+// imagePriority returns how well a workload's images describe the version of its application. A Job records a past run,
+// and a pod can be temporary or have injected containers.
+func (r *record) imagePriority() int {
+	switch r.kind() {
+	case kindJob:
+		return 0
+	case kindPod:
+		return 1
+	default:
+		return 2
+	}
 }
 
 // replacedImages returns the images of a workload's direct dependents that differ from the workload's spec. It

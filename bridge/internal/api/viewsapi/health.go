@@ -29,8 +29,10 @@ func (v *ApplicationsHandler) ListApplicationHealth(ctx context.Context,
 		return nil, err
 	}
 	view := v.Index.View(ctx, selection)
-	applications := v.newAssessor().Applications(view.Accounts)
-	response := &adminv1.ListApplicationHealthResponse{Status: statusToProto(ctx, view)}
+	assessor := v.newAssessor()
+	applications := assessor.Applications(view.Accounts)
+	response := &adminv1.ListApplicationHealthResponse{Status: statusToProto(ctx, view, assessor)}
+	coversAllAccounts := response.GetStatus().GetComplete()
 	contains := strings.ToLower(m.GetContains())
 	maps.DeleteFunc(applications, func(name string, a *inventory.Application) bool {
 		return !strings.Contains(name, contains) || m.GetUnhealthy() && !a.Health.IsUnhealthy()
@@ -42,7 +44,7 @@ func (v *ApplicationsHandler) ListApplicationHealth(ctx context.Context,
 		}
 	}
 	for _, a := range applications {
-		if a.Health == inventory.Healthy && !view.IsComplete() {
+		if a.Health == inventory.Healthy && !coversAllAccounts {
 			a.Health = inventory.Unknown
 		}
 		if a.Health.IsUnhealthy() {
@@ -100,11 +102,16 @@ func (v *ApplicationsHandler) GetApplicationVersions(ctx context.Context,
 		if selection.Accounts, err = v.accountsOf(ctx, m.GetName()); err != nil {
 			return nil, respond.Unavailable(err)
 		}
+		// Clouddriver's rows of applications omit the accounts in which an application has only pods.
+		selection.Accounts = append(selection.Accounts, v.Index.AccountsWith(m.GetName())...)
+		slices.Sort(selection.Accounts)
+		selection.Accounts = slices.Compact(selection.Accounts)
 	}
 	view := v.Index.View(ctx, selection)
-	versions, groups := v.newAssessor().Versions(view.Accounts, m.GetName())
+	assessor := v.newAssessor()
+	versions, groups := assessor.Versions(view.Accounts, m.GetName())
 	response := &adminv1.GetApplicationVersionsResponse{Summary: inventory.Summarize(versions),
-		TotalGroups: uint32(len(groups)), Status: statusToProto(ctx, view)}
+		TotalGroups: uint32(len(groups)), Status: statusToProto(ctx, view, assessor)}
 	var counts inventory.Counts
 	for i, g := range groups {
 		counts[g.Health] += g.Workloads(0).Total

@@ -91,11 +91,16 @@ func parseLimit(limit uint32, defaultLimit int) (int, error) {
 	return cmp.Or(int(limit), defaultLimit), nil
 }
 
-func statusToProto(ctx context.Context, view inventory.View) *adminv1.InventoryStatus {
-	indexed := len(view.Accounts)
-	total := indexed + view.Pending + view.Omitted
-	s := &adminv1.InventoryStatus{Complete: view.IsComplete(), Loading: view.IsLoading(),
-		TotalAccounts: uint32(total), IndexedAccounts: uint32(indexed), AsOf: timeToProto(view.AsOf)}
+// statusToProto describes how complete a view is. The assessor must be the one that decides the health of its
+// resources. An outdated account counts as loading, so that the CLI waits for its refresh.
+func statusToProto(ctx context.Context, view inventory.View, assessor inventory.Assessor) *adminv1.InventoryStatus {
+	outdated := assessor.CountOutdated(view.Accounts)
+	indexed := len(view.Accounts) - outdated
+	total := len(view.Accounts) + view.Pending + view.Omitted
+	s := &adminv1.InventoryStatus{
+		Complete: view.IsComplete() && outdated == 0, Loading: view.IsLoading() || outdated > 0,
+		TotalAccounts: uint32(total), IndexedAccounts: uint32(indexed), AsOf: timeToProto(view.AsOf),
+	}
 	s.AccountPatterns, _ = accountPatterns(ctx)
 	switch {
 	case view.HasFailed:
@@ -105,6 +110,10 @@ func statusToProto(ctx context.Context, view inventory.View) *adminv1.InventoryS
 		s.Warning = "The bridge is loading its index, so these results are incomplete."
 	case view.Pending > 0:
 		s.Warning = fmt.Sprintf("The bridge is loading its index, so these results cover only %d of %d accounts.",
+			indexed, total)
+	case outdated > 0:
+		s.Warning = fmt.Sprintf(
+			"The bridge is still refreshing its index, so these results are current for only %d of %d accounts.",
 			indexed, total)
 	case view.Omitted > 0:
 		s.Warning = fmt.Sprintf("These results cover only %d of %d accounts, because the others exceed the index's memory limit.",

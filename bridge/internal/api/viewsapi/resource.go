@@ -43,14 +43,15 @@ func (v *ApplicationsHandler) GetResource(ctx context.Context,
 	}
 	resource, manifest := inventory.Decode(key, row)
 	view := v.Index.View(ctx, selection)
+	assessor := v.newAssessor()
 	account := inventory.NewAccount(m.GetAccount(), nil)
 	if len(view.Accounts) > 0 {
 		account = view.Accounts[0]
 	}
-	assessed := v.newAssessor().Assess(account.With(resource))
+	assessed := assessor.Assess(account.With(resource))
 	item, _ := assessed.Find(key)
 	response := &adminv1.GetResourceResponse{Resource: itemToProto(item), Node: manifest.PodSpec().NodeName,
-		Containers: containersToProto(manifest), Status: statusToProto(ctx, view)}
+		Containers: containersToProto(manifest), Status: statusToProto(ctx, view, assessor)}
 	response.Resource.Changed = respond.TimestampFromMillis(row.UpdatedAt)
 	response.Dependents, response.TotalDependents = matchesToProto(assessed.Dependents(key, maxDependents))
 	for _, c := range manifest.Status.Conditions {

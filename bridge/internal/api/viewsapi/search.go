@@ -27,8 +27,9 @@ func (v *ApplicationsHandler) SearchResources(ctx context.Context,
 		return nil, invalidArgumentf("type: invalid value %.40q: use workload, pod, namespace or image", m.GetType())
 	}
 	view := v.Index.View(ctx, selection)
-	found := v.newAssessor().Search(view.Accounts, query, limit)
-	response := &adminv1.SearchResourcesResponse{Status: statusToProto(ctx, view)}
+	assessor := v.newAssessor()
+	found := assessor.Search(view.Accounts, query, limit)
+	response := &adminv1.SearchResourcesResponse{Status: statusToProto(ctx, view, assessor)}
 	wants := func(resultType string) bool { return m.GetType() == "" || m.GetType() == resultType }
 	if wants("workload") {
 		response.Workloads, response.TotalWorkloads = matchesToProto(found.Workloads)
