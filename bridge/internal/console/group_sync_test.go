@@ -234,5 +234,8 @@ func TestDriftPage_ReplacesWaitingMessageWithResult(t *testing.T) {
 	release()
 	b.waitForNextPage()
 	b.expectVisible("main", "No drift", "!Comparing every cluster")
+	if n := evaluate[int](b, `document.querySelectorAll("h1").length`); n != 1 {
+		t.Errorf("the page has %d h1 headings", n)
+	}
 	b.inspect("group-no-drift")
 }
