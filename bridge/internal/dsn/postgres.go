@@ -36,7 +36,12 @@ var unsupportedPostgresOptions = map[string]string{
 	"socketfactory": reasonNeedsTCP, "host": reasonNeedsTCP, "authenticationpluginclassname": reasonNeedsPassword,
 	"sslcert": reasonNoClientCert, "sslkey": reasonNoClientCert,
 	"options": "a bridge sends no server options; use currentSchema, or ALTER ROLE with SET",
+	"port":    reasonNeedsAddress, "dbname": reasonNeedsAddress, "hostaddr": reasonNeedsAddress,
+	"service": reasonNeedsAddress, "pghost": reasonNeedsAddress, "pgport": reasonNeedsAddress,
+	"pgdbname": reasonNeedsAddress,
 }
+
+const reasonNeedsAddress = "put the host, the port and the database in the URL, before the options"
 
 // parsePostgresURL parses a JDBC URL or a libpq URL.
 func parsePostgresURL(text string, settings Settings) (*Connection, error) {

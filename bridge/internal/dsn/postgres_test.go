@@ -78,6 +78,8 @@ func TestParse_RejectsPostgresURLsWithCause(t *testing.T) {
 		url + "socketFactory=com.google.Factory":  "only to a TCP address",
 		url + "options=-c%20search_path=a":        "use currentSchema",
 		url + "currentSchema=a;sslmode=require":   "separate options with &",
+		url + "port=6432":                         "before the options",
+		url + "PGDBNAME=other":                    "before the options",
 		url + "connectTimeout=5s":                 "number of seconds",
 	} {
 		_, err := dsn.Parse(text, dsn.Settings{})

@@ -42,8 +42,9 @@ var (
 // testEveryMethod runs every method of Store on PostgreSQL, and so finds a statement that needs more.
 func translate(query string, args []driver.NamedValue) string {
 	query = indexHintPattern.ReplaceAllString(postgresSpellings.Replace(query), "")
+	// The lock makes the server check the condition again for a row that a concurrent transaction has changed.
 	query = limitedDeletePattern.ReplaceAllString(query,
-		"DELETE FROM $1 WHERE ctid = ANY (ARRAY(SELECT ctid FROM $1 $2))")
+		"DELETE FROM $1 WHERE ctid = ANY (ARRAY(SELECT ctid FROM $1 $2 FOR UPDATE))")
 	return translateTokens(translateUpsert(query), args)
 }
 
