@@ -36,9 +36,14 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 	callAdmin(t, b, "ListGroups", "{}", &current)
 	for _, want := range recorded.GetGroups() {
 		for _, got := range current.GetGroups() {
-			if got.GetName() != want.GetName() || got.GetLast() == nil {
+			if got.GetName() != want.GetName() {
 				continue
 			}
+			got.EffectiveDefinition, got.CanManage, got.Freeze = "", false, "" // The release did not have these fields.
+			if got.GetLast() == nil {
+				continue
+			}
+			got.Last.Id, got.Last.Reason = "", "" // Nor did it have these.
 			got.Last.Began = want.GetLast().GetBegan() // computed from the bridge's clock on each call
 			for account, problem := range want.GetLast().GetAccounts() {
 				want.Last.Accounts[account] = afterRedaction(install, problem)
