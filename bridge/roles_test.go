@@ -23,7 +23,8 @@ var readOnlyMethods = []string{"GetStatus", "ListAccounts", "ListTokens", "ListA
 	"ListOperationsModes", "GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
 	"ListApplicationHealth", "GetApplicationVersions", "SearchResources", "GetResource",
-	"ListReceipts", "GetReceiptKey", "ListRollouts", "ListGroupValues"}
+	"ListReceipts", "GetReceiptKey", "ListRollouts", "ListGroupValues", "ListGroupProblems", "GetGroupDefinition",
+	"PreviewGroup"}
 
 func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	t.Parallel()
