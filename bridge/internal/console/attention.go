@@ -140,6 +140,17 @@ func groupAttention(problems *adminv1.ListGroupProblemsResponse) attentionSectio
 	return s
 }
 
+func frozenGroupAttention(groups []*adminv1.Group, loadError string) attentionSection {
+	s := attentionSection{ID: "frozen-groups", Noun: "frozen group", Count: len(groups),
+		Warning: loadWarning("frozen groups", loadError)}
+	for _, g := range groups {
+		s.Items = append(s.Items, attentionItem{Key: g.GetName(), Title: g.GetName(), URL: pagePath("freezes"),
+			State: "Frozen", CSSClass: "fair", Subtitle: "Deploys to this group are rejected",
+			Findings: newFinding("fair", g.GetFreeze(), "")})
+	}
+	return s
+}
+
 func rolloutAttention(problems *adminv1.ListGroupProblemsResponse, loadError string) attentionSection {
 	s := attentionSection{ID: "unresolved-rollouts", Noun: "unresolved rollout", Count: len(problems.GetRollouts()),
 		Warning: loadWarning("rollouts", loadError)}

@@ -131,6 +131,7 @@ func loadInto[Request, Response any](result **Response,
 func (c *Console) handleFleet(req *pageRequest) error {
 	var (
 		accounts     []*adminv1.Account
+		frozenGroups []*adminv1.Group
 		status       *adminv1.GetStatusResponse
 		agents       *adminv1.ListAgentsResponse
 		activity     *adminv1.GetActivityResponse
@@ -144,6 +145,10 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	failed := loadSections(req.Context(), map[string]func(context.Context) error{
 		"accounts": func(ctx context.Context) (err error) {
 			accounts, err = c.listAccounts(ctx, false)
+			return err
+		},
+		"freezes": func(ctx context.Context) (err error) {
+			frozenGroups, err = c.listFrozenGroups(ctx)
 			return err
 		},
 		"bridges":      loadInto(&status, c.api.GetStatus, &adminv1.GetStatusRequest{}),
@@ -163,6 +168,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 			bridgeAttention(status.GetBridges(), failed["bridges"]),
 			rolloutAttention(problems, failed["problems"]),
 			groupAttention(problems),
+			frozenGroupAttention(frozenGroups, failed["freezes"]),
 			applicationAttention(applications, "", failed["applications"]),
 		}, accountAttention(accounts, failed["accounts"])...),
 		AccountCount: len(accounts), HealthCounts: countByHealth(accounts),

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -50,6 +51,20 @@ func (c *Console) listFreezes(req *pageRequest) (rows []freezeRow, err error) {
 		rows = append(rows, freezeRow{Freeze: f})
 	}
 	return rows, nil
+}
+
+// listFrozenGroups returns the groups that a freeze matches. It lists the groups only if a freeze is active, because
+// that takes a database query for each group.
+func (c *Console) listFrozenGroups(ctx context.Context) ([]*adminv1.Group, error) {
+	freezes, err := c.api.ListFreezes(ctx, connect.NewRequest(&adminv1.ListFreezesRequest{}))
+	if err != nil || len(freezes.Msg.GetFreezes()) == 0 {
+		return nil, err
+	}
+	groups, err := c.api.ListGroups(ctx, connect.NewRequest(&adminv1.ListGroupsRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(groups.Msg.GetGroups(), func(g *adminv1.Group) bool { return g.GetFreeze() == "" }), nil
 }
 
 // authorizeFreeze returns an error if the user may not freeze or unfreeze a pattern. The name of a group also needs

@@ -51,6 +51,11 @@ func (p *syncPage) IsInSync() bool {
 	return p.InSyncCount > 0 && p.ResourceCount > 0 && len(p.Changes)+len(p.Problems)+len(p.Skipped) == 0
 }
 
+// HasUpdates reports whether the sync would change a resource that exists.
+func (p *syncPage) HasUpdates() bool {
+	return slices.ContainsFunc(p.Changes, func(row syncRow) bool { return row.Result == "Update" })
+}
+
 // handlePreviewSync dry-runs a sync, and asks the user to confirm its changes.
 func (c *Console) handlePreviewSync(req *pageRequest) error {
 	name := req.PathValue("name")

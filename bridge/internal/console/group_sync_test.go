@@ -239,3 +239,16 @@ func TestDriftPage_ReplacesWaitingMessageWithResult(t *testing.T) {
 	}
 	b.inspect("group-no-drift")
 }
+
+func TestSyncPreview_WarnsThatUpdatesOverwriteDirectChanges(t *testing.T) {
+	f, clusters := newDeployedGroup(t, 3)
+	operator := f.logIn(f.adminToken())
+	operator.expectGet("/console/rollouts/"+f.db.QueryStrings(t, `SELECT id FROM fairlead_group_change`)[0],
+		http.StatusOK, "Planned changes", "to create", "!>created<")
+
+	clusters.live.Delete(clusters.names[0])
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "Create", "!overwrites")
+	clusters.live.Store(clusters.names[1], strings.Replace(settingsManifest, "blue", "red", 1))
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "overwrites changes that were made directly",
+		`href="/console/groups/shops/drift">check for drift`)
+}

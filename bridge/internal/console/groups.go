@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
@@ -30,6 +32,8 @@ type groupsPage struct {
 	CircuitBreakerReason string
 	// CanCreate is true if the user is allowed to create groups.
 	CanCreate bool
+	// AccountsError explains why it is unknown which members are disconnected.
+	AccountsError string
 }
 
 // groupSummary is the template data that every view of a group needs.
@@ -37,14 +41,36 @@ type groupSummary struct {
 	*adminv1.Group
 
 	MemberCount int
+	// Disconnected names the members that no agent serves.
+	Disconnected []string
 	// LastRollout has only the members that failed. It is nil if the group has no recent rollout.
 	LastRollout *rolloutSummary
 }
 
-func summarizeGroup(g *adminv1.Group) groupSummary {
+// loadDisconnectedAccounts returns the set of accounts that no agent serves, or a message if it cannot list them.
+func (c *Console) loadDisconnectedAccounts(ctx context.Context) (disconnected map[string]bool, loadError string) {
+	var list *adminv1.ListAccountsResponse
+	failed := loadSections(ctx, map[string]func(context.Context) error{
+		"accounts": loadInto(&list, c.api.ListAccounts, &adminv1.ListAccountsRequest{}),
+	})
+	disconnected = map[string]bool{}
+	for _, a := range list.GetAccounts() {
+		if accounthealth.ForAccount(a) == accounthealth.Disconnected {
+			disconnected[a.GetName()] = true
+		}
+	}
+	return disconnected, loadWarning("the connection status of members", failed["accounts"])
+}
+
+func summarizeGroup(g *adminv1.Group, disconnected map[string]bool) groupSummary {
 	s := groupSummary{Group: g}
 	for _, wave := range g.GetWaves() {
 		s.MemberCount += len(wave.GetAccounts())
+		for _, name := range wave.GetAccounts() {
+			if disconnected[name] {
+				s.Disconnected = append(s.Disconnected, name)
+			}
+		}
 	}
 	if last := g.GetLast(); last != nil {
 		r := &adminv1.Rollout{Id: last.GetId(), Verb: last.GetVerb(), Target: last.GetTarget(), User: last.GetUser(),
@@ -68,9 +94,10 @@ func (c *Console) handleGroups(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	p := groupsPage{CircuitBreakerReason: r.Msg.GetStopped(), CanCreate: canEditGroups(req)}
+	disconnected, loadError := c.loadDisconnectedAccounts(req.Context())
+	p := groupsPage{CircuitBreakerReason: r.Msg.GetStopped(), CanCreate: canEditGroups(req), AccountsError: loadError}
 	for _, g := range r.Msg.GetGroups() {
-		p.Groups = append(p.Groups, summarizeGroup(g))
+		p.Groups = append(p.Groups, summarizeGroup(g, disconnected))
 	}
 	return c.render(req, http.StatusOK, "groups", page{Title: "Groups", ActiveTab: "groups", Body: p})
 }
@@ -89,6 +116,8 @@ type groupPage struct {
 	History      rolloutTable
 	HistoryError string
 	HistoryURL   string
+	// AccountsError explains why it is unknown which members are disconnected.
+	AccountsError string
 }
 
 func (c *Console) handleGroup(req *pageRequest) error {
@@ -101,8 +130,9 @@ func (c *Console) handleGroup(req *pageRequest) error {
 	if i < 0 {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
-	p := groupPage{groupSummary: summarizeGroup(r.Msg.GetGroups()[i]), CircuitBreakerReason: r.Msg.GetStopped(),
-		HistoryURL: rolloutsURL(name, "", "")}
+	disconnected, loadError := c.loadDisconnectedAccounts(req.Context())
+	p := groupPage{groupSummary: summarizeGroup(r.Msg.GetGroups()[i], disconnected), AccountsError: loadError,
+		CircuitBreakerReason: r.Msg.GetStopped(), HistoryURL: rolloutsURL(name, "", "")}
 	if err := p.setDefinition(); err != nil {
 		return fmt.Errorf("cannot read the definition of group %q: %w", name, err)
 	}

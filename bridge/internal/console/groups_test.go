@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 // addGroup creates a group of all accounts, with a rollout that failed on one member.
@@ -46,4 +47,41 @@ func TestGroupPage_ShowsLastRollout(t *testing.T) {
 	if code, _ := operator.get("/console/groups/nowhere"); code != http.StatusNotFound {
 		t.Error(code)
 	}
+}
+
+func TestPages_ShowFrozenGroup(t *testing.T) {
+	f := newShopsFixture(t)
+	viewer := f.logIn(f.createToken("viewer", ""))
+	waitForFleet := func(color string) {
+		f.WaitFor("the Fleet page is "+color, func() bool {
+			_, page := viewer.get("/console/")
+			return strings.Contains(page, `class="overview `+color+`"`)
+		})
+	}
+	waitForFleet("good")
+	f.mustCall("FreezeAccounts", `{"patterns":["shops"],"reason":"Black Friday","until":"`+
+		time.Now().Add(time.Hour).Format(time.RFC3339)+`"}`)
+	const cause, link = "by admin token: Black Friday", `href="/console/freezes"`
+	viewer.expectGet("/console/", http.StatusOK, `class="overview fair"`, "1 frozen group", "frozen until", cause,
+		link+">shops<")
+	viewer.expectGet("/console/groups", http.StatusOK, cause)
+	viewer.expectGet("/console/groups/shops", http.StatusOK, cause, link)
+	f.mustCall("UnfreezeAccounts", `{"patterns":["shops"]}`)
+	waitForFleet("good")
+}
+
+func TestGroupPages_ShowDisconnectedMembers(t *testing.T) {
+	f := newShopsFixture(t)
+	viewer := f.logIn(f.createToken("viewer", ""))
+	f.addDisconnectedAccount("not-a-member", time.Hour)
+	viewer.expectGet("/console/groups", http.StatusOK, "!disconnected member")
+	viewer.expectGet("/console/groups/shops", http.StatusOK, "!disconnected member")
+
+	f.addDisconnectedAccount("prod-06", time.Hour)
+	const note = "1 disconnected member: prod-06"
+	f.WaitFor("the list names the member", func() bool {
+		_, page := viewer.get("/console/groups")
+		return strings.Contains(page, note)
+	})
+	viewer.expectGet("/console/groups/shops", http.StatusOK, note, "members fail the preflight")
 }

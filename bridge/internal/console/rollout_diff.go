@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 // maxOpenDiffResources is the number of resources whose changes are always visible. The user opens the others.
 const maxOpenDiffResources = 3
 
-// rolloutDiff is the template data for what a rollout changes.
+// rolloutDiff is the template data for the changes that a rollout's preflight planned.
 type rolloutDiff struct {
 	Resources []rolloutDiffResource
 	// Unchanged names the resources that are the same in every cluster.
@@ -35,6 +36,18 @@ type rolloutDiffVariant struct {
 
 	// Outliers names the clusters, unless they are the majority.
 	Outliers string
+}
+
+// PlanLabel returns the words that follow the number of clusters. They avoid the past tense, because a rollout can stop
+// before it reaches these clusters.
+func (v rolloutDiffVariant) PlanLabel() string {
+	if v.Also {
+		return "also have"
+	}
+	return cmp.Or(map[diff.Action]string{
+		diff.Created: "to create", diff.Updated: "to update", diff.Recreated: "to recreate",
+		diff.Restarted: "to restart", diff.Deleted: "to delete", diff.Other: "with other results",
+	}[v.Action], string(v.Action))
 }
 
 // newRolloutDiff returns nil if the rollout has no diff.

@@ -78,7 +78,7 @@ func TestRolloutPage_ExplainsAndRollsBackCrashingCanary(t *testing.T) {
 	b.awaitText("#state", "Stopped")
 	b.awaitText("#failures", "Failed in 1 cluster", "crash loop, last exit code 1", scenario.FleetCanary)
 	b.awaitText("#wave-2", "shop-eu-1 Not started", "shop-eu-2 Not started")
-	b.awaitText("#diff", "5 clusters", scenario.GoodImage, scenario.BadImage)
+	b.awaitText("#diff", "Planned changes", "5 clusters to update", scenario.GoodImage, scenario.BadImage)
 	b.awaitText("#earlier", "Complete")
 	clickLive(b, chromedp.CSS("#wave-1 .ro-cells a"))
 	b.awaitText("#wave-1 #cluster", scenario.FleetCanary, "crash loop", "Account")
