@@ -114,7 +114,8 @@ func expectNoSecretsInTables(ctx context.Context, t *testing.T, env *testenv.Env
 	t.Helper()
 	db := openDB(t, env)
 	columns, err := db.QueryContext(ctx, `SELECT table_name, column_name FROM information_schema.columns
- WHERE table_schema = DATABASE() AND data_type IN ('varchar','char','text','longtext','mediumtext','json','blob','longblob','mediumblob','varbinary',
+ WHERE table_schema = DATABASE()
+ AND data_type IN ('varchar','char','text','longtext','mediumtext','json','blob','longblob','mediumblob','varbinary',
  'character varying','bytea','jsonb')`)
 	must.NoError(t, err)
 	defer func() { _ = columns.Close() }()

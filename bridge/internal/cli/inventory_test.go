@@ -93,7 +93,8 @@ func (l loadingBridge) SearchResources(context.Context,
 	l.requests <- struct{}{}
 	status := &adminv1.InventoryStatus{Complete: true, TotalAccounts: 2, IndexedAccounts: 2}
 	if len(l.requests) == 1 {
-		status = &adminv1.InventoryStatus{Loading: true, TotalAccounts: 2, IndexedAccounts: 1, Warning: "Still loading."}
+		status = &adminv1.InventoryStatus{Loading: true, TotalAccounts: 2, IndexedAccounts: 1,
+			Warning: "Still loading."}
 	}
 	return connect.NewResponse(&adminv1.SearchResourcesResponse{Status: status}), nil
 }

@@ -29,7 +29,7 @@ type table struct {
 	DisplayedRowCount, MatchingRowCount, TotalRowCount int
 }
 
-func (v *pageRequest) newTable() table { return table{query: v.URL.Query(), path: v.URL.Path} }
+func (req *pageRequest) newTable() table { return table{query: req.URL.Query(), path: req.URL.Path} }
 
 // QueryParam returns a query parameter.
 func (t table) QueryParam(name string) string { return t.query.Get(name) }

@@ -130,7 +130,8 @@ func (c *Console) loadAccountCards(req *pageRequest, p *applicationPage) error {
 	// Ignore the error, because the page can show the cached resources without the status of their accounts.
 	agentAccounts, _ := c.listAccounts(req.Context(), true)
 	for _, status := range agentAccounts {
-		if i, found := slices.BinarySearchFunc(p.Accounts, status.GetName(), func(a applicationAccount, name string) int {
+		if i, found := slices.BinarySearchFunc(p.Accounts, status.GetName(), func(a applicationAccount,
+			name string) int {
 			return strings.Compare(a.Name, name)
 		}); found {
 			p.Accounts[i].AccountStatus = status

@@ -43,8 +43,9 @@ func newTroubledFixture(t *testing.T) *fixture {
 		{ID: "op1", Account: "prod-01", Group: "shops", Verb: "apply", Target: "shop/Deployment checkout0",
 			Mutation: true,
 			Outcome:  "succeeded", User: "ada@example.com", Application: "checkout0"},
-		{ID: "op2", Account: longAccountName, Verb: "apply", Target: "shop/ConfigMap " + longAccountName, Mutation: true,
-			Outcome: "failed", Reason: problems[longAccountName],
+		{ID: "op2", Account: longAccountName, Verb: "apply", Target: "shop/ConfigMap " + longAccountName,
+			Mutation: true,
+			Outcome:  "failed", Reason: problems[longAccountName],
 			User:      "subject 0123456789abcdef (grace.hopper@example.com)",
 			Execution: "01JD4Y8Q2M7V5T0B3N6K9W1XZC:deploy:1", Application: "payments", SecretFree: true},
 	}))

@@ -175,8 +175,9 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),
 		Rollouts:            rollouts.GetRollouts(),
 		Changes:             recentChanges(audit.GetEntries(), operations.GetOperations()),
-		Agents:              summarizeAgents(agents), Bridges: status.GetBridges(), CanAddAccounts: canAddAccounts(req.user),
-		LoadErrors: failed,
+		Agents:              summarizeAgents(agents), Bridges: status.GetBridges(),
+		CanAddAccounts: canAddAccounts(req.user),
+		LoadErrors:     failed,
 	}
 	if activity != nil {
 		f.Charts = []chart{cacheLagChart(activity.GetMinutes()), operationsChart(activity.GetMinutes())}

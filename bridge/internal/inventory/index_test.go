@@ -178,7 +178,8 @@ func TestIndex_ReportsDatabaseOutage(t *testing.T) {
 		}
 		cache.with(func() { cache.isDown = false })
 		time.Sleep(2 * refreshInterval)
-		if got := describeView(t, x); got != "1 in 1 cluster, healthy, 1 pods" || !x.snapshot(Selection{}).IsComplete() {
+		if got := describeView(t, x); got != "1 in 1 cluster, healthy, 1 pods" ||
+			!x.snapshot(Selection{}).IsComplete() {
 			t.Errorf("after the outage: %s, %+v", got, x.snapshot(Selection{}))
 		}
 	})

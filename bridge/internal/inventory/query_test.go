@@ -161,7 +161,8 @@ func TestVersions_PutOutliersFirst(t *testing.T) {
 }
 
 func TestSearch_FindsEachType(t *testing.T) {
-	web := workloads.Deployment{Name: "web", Images: []string{"web:2.0-RC1"}, PreviousImages: []string{"web:old"}, Pods: 2}
+	web := workloads.Deployment{Name: "web", Images: []string{"web:2.0-RC1"},
+		PreviousImages: []string{"web:old"}, Pods: 2}
 	crashing := web
 	crashing.Crashing = 1
 	accounts := []Account{

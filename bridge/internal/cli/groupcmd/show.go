@@ -157,6 +157,7 @@ func printRolloutHistory(w io.Writer, rollouts []*adminv1.Rollout, now time.Time
 	for _, r := range rollouts {
 		changed, total := rolloutview.CountChangedMembers(r)
 		output.PrintRow(w, r.GetId(), strings.TrimSuffix(output.FormatAgo(r.GetStarted(), now), " ago"),
-			rolloutview.DescribeState(r), fmt.Sprintf("%d/%d", changed, total), r.GetUser(), rolloutview.DescribeChange(r))
+			rolloutview.DescribeState(r), fmt.Sprintf("%d/%d", changed, total), r.GetUser(),
+			rolloutview.DescribeChange(r))
 	}
 }

@@ -92,7 +92,8 @@ func checkRolloutSucceeded(r *adminv1.Rollout) error {
 func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rollout) error {
 	out, printed := o.StatusWriter(c), make([][]string, len(rollouts))
 	for _, r := range rollouts {
-		fmt.Fprintln(out, output.OneLine(fmt.Sprintf("Watching rollout %s (%s)", r.GetId(), rolloutview.DescribeChange(r))))
+		fmt.Fprintln(out,
+			output.OneLine(fmt.Sprintf("Watching rollout %s (%s)", r.GetId(), rolloutview.DescribeChange(r))))
 	}
 	for {
 		for i, r := range rollouts {

@@ -177,7 +177,9 @@ func (b *bench) recordMemory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(components, func(c testenv.ComponentStatus) bool { return strings.HasPrefix(c.Name, "bridge") })
+	i := slices.IndexFunc(components, func(c testenv.ComponentStatus) bool {
+		return strings.HasPrefix(c.Name, "bridge")
+	})
 	if i < 0 {
 		return fmt.Errorf("the environment has no bridge: %v", components)
 	}
