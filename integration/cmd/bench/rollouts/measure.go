@@ -28,6 +28,11 @@ const (
 
 // measure runs the rollouts, verifies their result and records all figures.
 func (b *bench) measure(ctx context.Context) error {
+	if !b.equalPriority {
+		if err := lowerPriority(b.env.Bridges[0].PID, b.env.MySQL.PID, b.simulator.Process.Pid); err != nil {
+			return err
+		}
+	}
 	b.Logf("deploying to the single account while the bridge is idle")
 	idle, err := b.deployToSingleAccount(ctx, "idle", func(n int) bool { return n < warmUpDeploys+idleDeploys })
 	if err != nil {

@@ -38,6 +38,8 @@ type bench struct {
 	groups     int
 	readyDelay time.Duration
 	profileDir string
+	// equalPriority makes the single account's cluster compete with the bridge for the CPU.
+	equalPriority bool
 
 	dir       string
 	env       *testenv.Env
@@ -53,6 +55,8 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	tenth := flags.Bool("tenth", false, "run 10 rollouts on 100 clusters instead of 100 rollouts on 1,000")
 	flags.DurationVar(&b.readyDelay, "ready-delay", time.Second, "time until a simulated Deployment is available")
 	flags.StringVar(&b.profileDir, "profile", "", "directory for CPU profiles of the bridge during the rollouts")
+	flags.BoolVar(&b.equalPriority, "equal-priority", false,
+		"do not give the single account's cluster and agent priority over the bridge, MariaDB and the simulator")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
