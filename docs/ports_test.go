@@ -38,7 +38,7 @@ var listenPorts = []listenPort{
 		"[shared secret or client certificate](identity.md#the-plugins-endpoint)"},
 	{bridgeProgram, 9093, "other bridges", "mutual TLS", "mutual TLS 1.3", "bridge certificate"},
 	{bridgeProgram, 8082, "CLI, console, probes", "HTTPS", "HTTPS; HTTP is allowed from localhost",
-		"[user token](people.md); none for probes"},
+		"[user token or single sign-on](people.md); none for probes"},
 	{bridgeProgram, 9094, "Prometheus", "HTTP", "none", noAuthentication},
 	{agentProgram, 8082, "probes, kubectl port-forward", "HTTP", "none", noAuthentication},
 	{agentProgram, 8008, "Prometheus", "HTTP", "none", noAuthentication},
