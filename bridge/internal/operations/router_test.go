@@ -296,7 +296,7 @@ func testBusyRouterAcknowledgesResults(t *testing.T, d *storetest.DB) {
 		case <-a.FrameReady: // Discard the signal for an earlier frame.
 		default:
 		}
-		a.sendOutcome(id, doneOutcome())
+		a.send(&linkv1.OperationUp{Id: id, Frame: &linkv1.OperationUp_Outcome{Outcome: doneOutcome()}})
 		must.Receive(t, waitTimeout, "the signal for the acknowledgment", a.FrameReady)
 		if frame := a.NextFrame(); frame.GetId() != id || frame.GetReceived() == nil {
 			t.Fatalf("got %v, want the acknowledgment of %s", frame, id)
