@@ -43,7 +43,7 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 			if got.GetLast() == nil {
 				continue
 			}
-			got.Last.Id, got.Last.Reason = "", "" // Nor did it have these.
+			got.Last.Id, got.Last.Reason = "", ""
 			got.Last.Began = want.GetLast().GetBegan() // computed from the bridge's clock on each call
 			for account, problem := range want.GetLast().GetAccounts() {
 				want.Last.Accounts[account] = afterRedaction(install, problem)
