@@ -29,7 +29,8 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 	return accounts.New(accounts.Options{
 		Store:                 b.store,
 		Directory:             b.directory,
-		Cache:                 b.cache,
+		Cache:                 b.cacheForMode(),
+		Polling:               b.cfg.Cache.IsPolling(),
 		Log:                   b.log,
 		DisconnectedRetention: b.cfg.Accounts.RemoveAfter,
 		Limits: accounts.Limits{

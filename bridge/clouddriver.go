@@ -15,6 +15,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		SecretFile:    b.cfg.Plugin.SecretFile,
 		RemoteAuth:    b.pluginRemoteAuth(),
 		Accounts:      b.groups,
+		Polling:       b.pluginPolling(),
 		Runner:        b.groupRunner(),
 		Groups:        b.groups,
 		HealthChecker: b.groups,
@@ -24,6 +25,19 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		Metrics:       b.metricsRegistry,
 		Log:           b.log,
 	})
+}
+
+// pluginPolling returns the plugin endpoint's settings for polling mode, or nil in SQL mode.
+func (b *Bridge) pluginPolling() *plugin.Polling {
+	if !b.cfg.Cache.IsPolling() {
+		return nil
+	}
+	return &plugin.Polling{SkipReason: func(name string) string {
+		if account, _ := b.accountRegistry.Get(name); !account.IsConnected() {
+			return "no agent is connected"
+		}
+		return b.accountRegistry.PauseReason(name)
+	}}
 }
 
 // pluginRemoteAuth returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.

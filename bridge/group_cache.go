@@ -16,6 +16,8 @@ type groupCache struct {
 	*cache.Writer
 
 	registry *accounts.Registry
+	// polling is set if Clouddriver writes the cache, which is then too old to confirm anything.
+	polling bool
 	// kindStatus is KindStatus of the session service.
 	kindStatus func(account string) (synced, pending []string)
 }
@@ -44,7 +46,8 @@ func mayTrustRows(account accounts.Account, t cats.Type, synced, pending []strin
 // IsCurrent implements group.Cache.
 func (c groupCache) IsCurrent(account string, t cats.Type) bool {
 	a, found := c.registry.Get(account)
-	return found && a.IsConnected() && c.registry.PauseReason(account) == "" && a.Facts.GetProblem() == "" &&
+	return !c.polling && found && a.IsConnected() && c.registry.PauseReason(account) == "" &&
+		a.Facts.GetProblem() == "" &&
 		!slices.ContainsFunc(a.Facts.GetListFailures(), func(f *linkv1.ListFailure) bool {
 			return f.GetType() == "" || t.Equal(cats.Type(f.GetType()))
 		})

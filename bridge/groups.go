@@ -24,7 +24,7 @@ func (b *Bridge) newGroups() *group.Groups {
 		Runner:   b.countingRunner,
 		Specs:    b.groupRegistry.Specs,
 		Breaker:  b.circuitBreaker,
-		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry,
+		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry, polling: b.cfg.Cache.IsPolling(),
 			kindStatus: func(account string) (synced, pending []string) {
 				return b.sessionService.KindStatus(account)
 			}},

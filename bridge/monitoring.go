@@ -21,7 +21,9 @@ func (b *Bridge) buildMonitoring() {
 		PluginCallers:   b.pluginCallTracker,
 		IsConfigInvalid: b.configWatcher.IsInvalid,
 		MetricsErr:      b.metricsServer.ListenErr,
-		Log:             b.log,
+		// The plugin server is created after the monitor.
+		ClouddriverCache: func() string { return b.pluginServer.SelfCheck().GetCache() },
+		Log:              b.log,
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -29,6 +30,20 @@ func (b *Bridge) newCache() *cache.Writer {
 	})
 }
 
+// accountCache is the cache as the sessions and the account registry use it.
+type accountCache interface {
+	session.Cache
+	accounts.Cache
+}
+
+// cacheForMode returns the cache writer, or a cache that stores nothing in polling mode.
+func (b *Bridge) cacheForMode() accountCache {
+	if b.cfg.Cache.IsPolling() {
+		return cache.Discard{Store: b.store}
+	}
+	return b.cache
+}
+
 // newSessions creates the service that handles agent sessions.
 func (b *Bridge) newSessions() *session.Service {
 	return session.New(session.Config{
@@ -39,7 +54,7 @@ func (b *Bridge) newSessions() *session.Service {
 		Directory:               b.directory,
 		Peers:                   b.peerClient,
 		Fences:                  b.store,
-		Cache:                   b.cache,
+		Cache:                   b.cacheForMode(),
 		Router:                  b.countingRunner.Router,
 		DynamicAccounts:         b.dynamicAccounts,
 		RejectionTracker:        b.rejectionTracker,

@@ -26,6 +26,8 @@ type clouddriverComponent struct {
 	port          int
 	database      *database
 	stockAccounts []stockAccount
+	// redisPort is the port of the Redis server that replaces the database, or 0.
+	redisPort int
 	// pluginJar is empty if Clouddriver runs without the plugin. bridgeURL and secretFile identify the bridge's plugin
 	// endpoint.
 	pluginJar, bridgeURL, secretFile string
@@ -59,7 +61,7 @@ func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	return err
 }
 
-// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider and SQL storage.
+// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider, and SQL or Redis storage.
 func (c *clouddriverComponent) config() map[string]any {
 	pool := func(overrides map[string]any) map[string]any {
 		settings := map[string]any{
@@ -115,6 +117,10 @@ func (c *clouddriverComponent) config() map[string]any {
 			"front50": map[string]any{"baseUrl": "http://front50.invalid"},
 		},
 	}
+	if c.redisPort != 0 {
+		delete(config, "sql")
+		config["redis"] = map[string]any{"connection": "redis://" + loopback(c.redisPort)}
+	}
 	extensibility := map[string]any{"plugins-root-path": c.file("plugins"), "enable-default-repositories": false}
 	if c.pluginJar != "" {
 		extensibility["plugins"] = map[string]any{"Fairlead.Bridge": map[string]any{
@@ -133,6 +139,8 @@ func (c *clouddriverComponent) arguments() string {
 		"-Xmx768m", "-XX:+UseSerialGC",
 		// The optimizing compiler only pays off after minutes of load. Disabling it cuts the startup time by a third.
 		"-XX:TieredStopAtLevel=1",
+		// The AWS libraries would otherwise look for the metadata service of an EC2 instance.
+		"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true",
 		"-XX:-UsePerfData", // avoids a file in /tmp
 		"-Djava.io.tmpdir=" + c.file("tmp"),
 		// Clouddriver also reads the working directory and ~/.spinnaker; both are empty.

@@ -26,6 +26,9 @@ import (
 
 // bridgeComponent holds the settings that a bridge is started with.
 type bridgeComponent struct {
+	// polling selects polling mode.
+	polling bool
+
 	index                                         int
 	name, dir, log, keyFile                       string
 	agentPort, pluginPort, adminPort, metricsPort int
@@ -73,7 +76,7 @@ func (b *bridgeComponent) info() Bridge {
 
 // config returns fairlead-bridge.yml.
 func (b *bridgeComponent) config() map[string]any {
-	return map[string]any{
+	config := map[string]any{
 		"name":     b.name,
 		"keyFile":  b.keyFile,
 		"database": map[string]any{"dsn": b.database.dsn(bridgeUser)},
@@ -84,6 +87,10 @@ func (b *bridgeComponent) config() map[string]any {
 		"metrics":  map[string]any{"address": loopback(b.metricsPort)},
 		"log":      map[string]any{"level": "info", "format": "text"},
 	}
+	if b.polling {
+		config["cache"] = map[string]any{"mode": "polling"}
+	}
+	return config
 }
 
 // install writes the configuration and the secrets that an installation would create, and returns the process spec.

@@ -24,6 +24,12 @@ const PluginHost = build.Host
 // DefaultClouddriver is the version that most tests and benchmarks run with.
 const DefaultClouddriver = build.DefaultClouddriver
 
+// These are the values of Options.Cache.
+const (
+	SQLCache   = "sql"
+	RedisCache = "redis"
+)
+
 // Options describe an environment.
 type Options struct {
 	// Dir holds all files of the environment. If it exists, it must be empty or belong to a stopped environment.
@@ -91,6 +97,9 @@ type Options struct {
 	JavaArgs []string `json:"java,omitempty"`
 	// Database is one of DatabaseKinds. The default is DefaultDatabase.
 	Database string `json:"databaseKind,omitempty"`
+	// Cache is SQLCache, which is the default, or RedisCache. With RedisCache, Clouddriver uses only Redis, and the
+	// bridges run in polling mode.
+	Cache string `json:"cache,omitempty"`
 	// DatabaseArgs are additional arguments for the server. The defaults use a small buffer pool and log for a quick
 	// start, which causes repeated page writes under heavy load.
 	DatabaseArgs []string `json:"database,omitempty"`
@@ -128,6 +137,9 @@ func (o *Options) validate() error {
 	o.Database = cmp.Or(o.Database, DefaultDatabase())
 	if err := validateDatabaseKind(o.Database); err != nil {
 		return err
+	}
+	if o.Cache = cmp.Or(o.Cache, SQLCache); o.Cache != SQLCache && o.Cache != RedisCache {
+		return fmt.Errorf("no cache %q: set --cache to %s or %s", o.Cache, SQLCache, RedisCache)
 	}
 	if o.Clusters == 0 {
 		o.Clusters = 1
@@ -203,7 +215,7 @@ func (o *Options) validate() error {
 // isEnvEntry reports whether name is a file or directory that an environment creates.
 func isEnvEntry(name string) bool {
 	switch name {
-	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", "logs", "kubectl", lockFile:
+	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", cacheRedisName, "logs", "kubectl", lockFile:
 		return true
 	}
 	return strings.HasPrefix(name, "cluster-") || strings.HasPrefix(name, "clouddriver-") ||

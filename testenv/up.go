@@ -63,6 +63,10 @@ type launcher struct {
 	kubectl      *future[string]
 	bridges      []*bridgeComponent
 	clouddrivers []*clouddriverComponent
+
+	// cacheRedisPort is the port of Clouddriver's Redis server, or 0. cacheRedisReady is set when it responds.
+	cacheRedisPort  int
+	cacheRedisReady *future[struct{}]
 }
 
 // clusterComponent holds the settings of a cluster and its agents.
@@ -87,6 +91,8 @@ func newLauncher(options Options) (*launcher, error) {
 		progress:   progress.New(options.Progress),
 		mysqlReady: newFuture[struct{}](),
 		kubectl:    newFuture[string](),
+
+		cacheRedisReady: newFuture[struct{}](),
 		env: &Env{
 			dir:            options.Dir,
 			diesWithParent: options.DiesWithParent,
@@ -124,7 +130,7 @@ func newLauncher(options Options) (*launcher, error) {
 			if err != nil {
 				return nil, err
 			}
-			bridge.index, bridge.configure = n, options.ConfigureBridge
+			bridge.index, bridge.configure, bridge.polling = n, options.ConfigureBridge, options.Cache == RedisCache
 			u.bridges = append(u.bridges, bridge)
 			u.env.Bridges = append(u.env.Bridges, bridge.info())
 		}
@@ -142,6 +148,11 @@ func newLauncher(options Options) (*launcher, error) {
 	if options.Clouddriver == NoClouddriver {
 		return u, nil
 	}
+	if options.Cache == RedisCache {
+		if u.cacheRedisPort, err = freePort(); err != nil {
+			return nil, err
+		}
+	}
 	for n := range options.Clouddrivers {
 		port, err := freePort()
 		if err != nil {
@@ -155,6 +166,7 @@ func newLauncher(options Options) (*launcher, error) {
 			log:           u.logPath(name),
 			port:          port,
 			database:      u.database,
+			redisPort:     u.cacheRedisPort,
 			javaArguments: options.JavaArgs,
 			listening:     newFuture[struct{}](),
 		}
@@ -263,6 +275,9 @@ func (u *launcher) run(outer context.Context) error {
 	launch("mysql", u.startMySQL)
 	if !u.options.WithoutKubectl {
 		launch("kubectl", u.buildKubectl)
+	}
+	if u.cacheRedisPort != 0 {
+		launch(cacheRedisName, u.startCacheRedis)
 	}
 	if u.vault != nil {
 		launch("vault", u.startVault)

@@ -150,6 +150,11 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	if _, err := u.mysqlReady.get(ctx); err != nil {
 		return err
 	}
+	if c.redisPort != 0 {
+		if _, err := u.cacheRedisReady.get(ctx); err != nil {
+			return err
+		}
+	}
 	if u.bridges != nil {
 		bridge, err := u.bridges[c.index].started.get(ctx)
 		if err != nil {

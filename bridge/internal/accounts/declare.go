@@ -68,7 +68,7 @@ func (r *Registry) Declare(ctx context.Context, agent *linkv1.Agent, scope Scope
 		}
 		verdict := &linkv1.AccountVerdict{Account: d.GetName(), Accepted: reason == "", Reason: reason}
 		if verdict.GetAccepted() {
-			verdict.Cache, verdict.Settings = r.withDialect(policy.Cache), policy.Settings
+			verdict.Cache, verdict.Settings = r.agentCachePolicy(policy.Cache), policy.Settings
 		}
 		verdicts = append(verdicts, verdict)
 	}

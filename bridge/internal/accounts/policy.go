@@ -52,8 +52,13 @@ func (p Policy) applyTo(d *linkv1.Account) *linkv1.Account {
 	return d
 }
 
-// withDialect returns the cache policy that agents receive. It tells them which IDs the database can store.
-func (r *Registry) withDialect(policy *linkv1.CachePolicy) *linkv1.CachePolicy {
+// agentCachePolicy returns the cache policy that agents receive. It tells them which IDs the database can store. In
+// polling mode, it omits the only kind that it selects, because an empty policy selects the default kinds. Agents of
+// all releases then watch nothing.
+func (r *Registry) agentCachePolicy(policy *linkv1.CachePolicy) *linkv1.CachePolicy {
+	if r.opts.Polling {
+		return &linkv1.CachePolicy{Kinds: []string{"pod"}, OmitKinds: []string{"pod"}}
+	}
 	if r.opts.Store == nil || r.opts.Store.Dialect() != cats.PostgreSQL {
 		return policy
 	}

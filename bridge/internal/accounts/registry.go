@@ -79,6 +79,8 @@ type Options struct {
 	// Directory tracks which agents serve the accounts.
 	Directory Directory
 	Cache     Cache
+	// Polling is set if Clouddriver polls the accounts, so that agents must not watch their resources.
+	Polling bool
 	// DisconnectedRetention is how long an account can be disconnected before it is removed. Zero means never.
 	DisconnectedRetention time.Duration
 	// Limits bounds the accounts that agents can declare.

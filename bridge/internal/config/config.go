@@ -129,8 +129,17 @@ type Metrics struct {
 	Agents time.Duration
 }
 
-// Cache configures the writes to Clouddriver's cache tables.
+// These are the values of Cache.Mode.
+const (
+	// CacheModeSQL means that agents watch their clusters, and the bridge writes Clouddriver's cache tables.
+	CacheModeSQL = "sql"
+	// CacheModePolling means that Clouddriver polls the accounts through their agents, and writes its own cache.
+	CacheModePolling = "polling"
+)
+
+// Cache configures how resources reach Clouddriver's cache.
 type Cache struct {
+	Mode             string
 	TableNamespace   string
 	MaximumBodyBytes int
 	QueueBytes       int
@@ -143,6 +152,9 @@ type Cache struct {
 	// Policies control what is cached. The first policy that matches an account applies.
 	Policies []CachePolicy
 }
+
+// IsPolling reports whether the bridge runs in polling mode, in which it neither reads nor writes Clouddriver's cache.
+func (c *Cache) IsPolling() bool { return c.Mode == CacheModePolling }
 
 // Accounts configures account policies, groups, limits and automatic removal.
 type Accounts struct {

@@ -97,6 +97,9 @@ func (c *Config) validate() (problems []error) {
 	if n := c.Database.MaxConnections; n < 8 || n > 1000 {
 		addProblem("database.maxConnections: invalid value %d: must be between 8 and 1000", n)
 	}
+	if mode := c.Cache.Mode; mode != CacheModeSQL && mode != CacheModePolling {
+		addProblem(`cache.mode: invalid value %q: must be "sql", or "polling" if Clouddriver caches in Redis`, mode)
+	}
 	if n := c.Cache.Workers; n < 1 || n > 64 || n+4 > c.Database.MaxConnections {
 		addProblem("cache.workers: invalid value %d: must be between 1 and 64 and leave at least 4 connections free (database.maxConnections is %d)", n, c.Database.MaxConnections)
 	}

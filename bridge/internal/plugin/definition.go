@@ -19,12 +19,21 @@ import (
 const defaultDeployPriority = "1000"
 
 // accountToProto converts an account to the message that the plugin receives.
-func accountToProto(a call.Account) (*clouddriverv1.Account, error) {
-	definition, err := structpb.NewStruct(accountDefinition(a))
+func accountToProto(a call.Account, polling bool) (*clouddriverv1.Account, error) {
+	settings := accountDefinition(a)
+	var declaredKinds []string
+	if polling && !a.IsGroup {
+		settings["cacheThreads"] = 1
+		for _, r := range a.Declaration.GetCustomResources() {
+			declaredKinds = append(declaredKinds, qualifyKind(r.GetKubernetesKind(), a.ClusterInfo.GetCustomResources()))
+		}
+	}
+	definition, err := structpb.NewStruct(settings)
 	if err != nil {
 		return nil, fmt.Errorf("account %q: %w", a.Declaration.GetName(), err)
 	}
-	m := &clouddriverv1.Account{Name: a.Declaration.GetName(), Definition: definition, Group: a.IsGroup}
+	m := &clouddriverv1.Account{Name: a.Declaration.GetName(), Definition: definition, Group: a.IsGroup,
+		DeclaredCustomKinds: declaredKinds}
 	m.Types, m.CachingAgents = cacheTypesAndAgents(a)
 	return m, nil
 }
@@ -81,7 +90,7 @@ func sortedUnique(names []string) []string {
 // empty are omitted, so that Clouddriver's defaults apply. These fields are always set:
 //   - kubectlExecutable routes every command to the plugin's executor.
 //   - serviceAccount makes commands run without a kubeconfig or context.
-//   - cacheThreads and checkPermissionsOnStartup keep Clouddriver from polling the cluster.
+//   - cacheThreads and checkPermissionsOnStartup keep Clouddriver from polling the cluster, except in polling mode.
 //   - streamingCaching keeps Clouddriver from watching the cluster. Releases without that feature ignore the field.
 //   - metrics is false unless the agent enables it, because it costs a "kubectl top" command on first use.
 func accountDefinition(a call.Account) map[string]any {

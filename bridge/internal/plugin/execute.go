@@ -164,7 +164,7 @@ func (s *Server) sendResult(m *clouddriverv1.ExecuteRequest, out *frameWriter, s
 	exit := &clouddriverv1.Exit{Code: int32(code), Killed: code != 0 && !isNamespaceList(r.op) && m.GetResume() == "" &&
 		kubectl.IsRetryable(r.isMutation, r.outcome, isNotStarted(r.err))}
 	exit.Shared, exit.NeedsMember = r.readScope == call.ReadScopeMerged, r.readScope == call.ReadScopeMemberRequired
-	exit.Health = r.health
+	exit.Health, exit.Denied = r.health, m.GetPoll() && r.err == nil && isOnlyDenied(r.outcome)
 	s.opts.Log.Debug("command finished", "account", m.GetAccount(), "operation", operationName(r.op), "exit", code,
 		"killed", exit.Killed,
 		"duration", time.Since(started), "user", m.GetUser(), "execution", m.GetExecution())

@@ -25,6 +25,10 @@ func (s *Server) runOperation(ctx context.Context, m *clouddriverv1.ExecuteReque
 		holdTimeout := time.Duration(check.GetHoldMs()) * time.Millisecond
 		return s.opts.HealthChecker.CheckHealth(ctx, m.GetAccount(), op, holdTimeout, output)
 	}
+	if m.GetPoll() && op.GetList() != nil && s.opts.Polling != nil {
+		outcome, err := s.runPoll(ctx, m.GetAccount(), op, output)
+		return outcome, nil, err
+	}
 	outcome, err := s.opts.Runner.Run(ctx, m.GetAccount(), op, mutation, output)
 	return outcome, nil, err
 }

@@ -59,6 +59,8 @@ type Options struct {
 	Runner        call.Runner
 	Groups        GroupRunner
 	HealthChecker HealthChecker
+	// Polling is nil unless the bridge runs in polling mode.
+	Polling *Polling
 	// Scanner imports the accounts that are defined in Clouddriver, so that agents serve them.
 	Scanner AccountScanner
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
@@ -92,6 +94,7 @@ type Server struct {
 	headerUsage      headerUsageTracker
 	selfCheck        selfCheckTracker
 	operationSlots   chan struct{} // semaphore with one slot for each operation
+	pollSlots        chan struct{} // semaphore with one slot for each running poll
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	rejectedRequests prometheus.Counter
 }
@@ -111,6 +114,7 @@ func New(opts Options) (*Server, error) {
 		opts:           opts,
 		callTracker:    opts.CallTracker,
 		operationSlots: make(chan struct{}, maxConcurrentOperations),
+		pollSlots:      make(chan struct{}, maxConcurrentPolls),
 		stopping:       make(chan struct{}),
 		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",

@@ -142,7 +142,7 @@ func (s *Server) accountSelection() *clouddriverv1.Capture {
 
 func (s *Server) appendAccounts(list *clouddriverv1.WatchAccountsResponse, accounts []call.Account) {
 	for _, a := range accounts {
-		m, err := accountToProto(a)
+		m, err := accountToProto(a, s.opts.Polling != nil)
 		if err != nil {
 			s.opts.Log.Error("failed to send an account to Clouddriver", "account", a.Declaration.GetName(), "error", err)
 			list.Complete = false

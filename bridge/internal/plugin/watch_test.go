@@ -220,7 +220,7 @@ func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 	if d := cmp.Diff(want, string(got)); d != "" {
 		t.Error(d)
 	}
-	if _, err := accountToProto(a); err != nil {
+	if _, err := accountToProto(a, false); err != nil {
 		t.Error(err)
 	}
 }

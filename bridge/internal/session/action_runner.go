@@ -116,7 +116,7 @@ func (a *actionRunner) startAction(action link.Action) {
 	}
 }
 
-func (a *actionRunner) cache() *cache.Writer { return a.session.service.cfg.Cache }
+func (a *actionRunner) cache() Cache { return a.session.service.cfg.Cache }
 
 // runAsync runs f in a goroutine that a.wg tracks. It blocks while maxConcurrentActions are already running.
 func (a *actionRunner) runAsync(f func(ctx context.Context)) {

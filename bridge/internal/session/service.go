@@ -22,7 +22,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
-	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
@@ -49,7 +48,7 @@ type Config struct {
 	// Peers connects to other bridges, to relay the streams of their sessions.
 	Peers  PeerConnector
 	Fences FenceStore
-	Cache  *cache.Writer
+	Cache  Cache
 	Router *operations.Router
 	// DynamicAccounts assigns dynamic accounts to agents. It may be nil.
 	DynamicAccounts DynamicAccounts

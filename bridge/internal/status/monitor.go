@@ -34,6 +34,8 @@ type Options struct {
 	PluginCallers *plugin.CallTracker
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
+	// ClouddriverCache returns where Clouddriver keeps its cache, as its plugin reported, or "" if that is unknown.
+	ClouddriverCache func() string
 	// MetricsErr returns the reason why metrics cannot be served, or nil.
 	MetricsErr func() error
 	Log        *slog.Logger
@@ -115,10 +117,11 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 	return false, "the bridge has not loaded the accounts yet"
 }
 
-// AwaitTemplateTables waits until Clouddriver has created its template tables, or until ctx ends.
+// AwaitTemplateTables waits until Clouddriver has created its template tables, or until ctx ends. Polling mode does not
+// need them.
 func (m *Monitor) AwaitTemplateTables(ctx context.Context) error {
 	// WaitForTemplates fails only when ctx ends.
-	if m.opts.Store.WaitForTemplates(ctx) == nil {
+	if !m.opts.Config.Cache.IsPolling() && m.opts.Store.WaitForTemplates(ctx) == nil {
 		m.templateTablesFoundAt.Store(new(time.Now()))
 	}
 	return nil

@@ -16,10 +16,8 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	if o := m.databaseOutage.Load(); o != nil {
 		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
-	} else if m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
-		time.Since(m.opts.StartedAt) > templateTablesGracePeriod {
-		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
-			"check that Clouddriver has started with sql.cache.enabled")
+	} else if problem := m.cacheProblem(); problem != "" {
+		list = append(list, problem)
 	}
 	if err := m.opts.MetricsErr(); err != nil {
 		list = append(list, fmt.Sprintf(
@@ -41,6 +39,22 @@ func (m *Monitor) BridgeProblems() (list []string) {
 		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list
+}
+
+// cacheProblem returns why the resources that agents report cannot reach Clouddriver, or "".
+func (m *Monitor) cacheProblem() string {
+	switch cache := m.opts.ClouddriverCache(); {
+	case m.opts.Config.Cache.IsPolling():
+		return ""
+	case cache != "" && cache != "sql":
+		return `Spinnaker shows no resources of agent accounts, because cache.mode is "sql" and Clouddriver does not use ` +
+			`its SQL cache; set cache.mode to "polling" and restart the bridge`
+	case m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
+		time.Since(m.opts.StartedAt) > templateTablesGracePeriod:
+		return "nothing can be cached because Clouddriver has not created its cats_v1 template tables; " +
+			"check that Clouddriver has started with sql.cache.enabled"
+	}
+	return ""
 }
 
 // AccountProblems returns at most one sentence, which summarizes the connected accounts that have a problem.

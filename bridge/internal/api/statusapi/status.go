@@ -69,7 +69,7 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		AgentsAddress: s.Trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
 		Bridges: s.listBridges(slices.Concat(bridgeProblems, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
-		Release: s.Release,
+		Release: s.Release, CacheMode: s.Config.Cache.Mode,
 	}), nil
 }
 

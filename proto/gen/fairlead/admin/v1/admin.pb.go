@@ -145,7 +145,9 @@ type GetStatusResponse struct {
 	// The Secret that agents pull their image with (agents.imagePullSecret); empty if it is not set.
 	AgentsImagePullSecret string `protobuf:"bytes,16,opt,name=agents_image_pull_secret,json=agentsImagePullSecret,proto3" json:"agents_image_pull_secret,omitempty"`
 	// The release that the bridge was built from, which is the tag of its images. Unlike version, it has no build suffix.
-	Release       string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
+	Release string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
+	// The bridge's cache.mode: "sql" or "polling". Empty for bridges of 0.2.0 and earlier, which always use "sql".
+	CacheMode     string `protobuf:"bytes,18,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +297,13 @@ func (x *GetStatusResponse) GetAgentsImagePullSecret() string {
 func (x *GetStatusResponse) GetRelease() string {
 	if x != nil {
 		return x.Release
+	}
+	return ""
+}
+
+func (x *GetStatusResponse) GetCacheMode() string {
+	if x != nil {
+		return x.CacheMode
 	}
 	return ""
 }
@@ -11753,7 +11762,7 @@ var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\x92\x05\n" +
+	"\x10GetStatusRequest\"\xb1\x05\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -11776,7 +11785,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x10agents_tls_names\x18\x0e \x03(\tR\x0eagentsTlsNames\x12'\n" +
 	"\x0fagents_registry\x18\x0f \x01(\tR\x0eagentsRegistry\x127\n" +
 	"\x18agents_image_pull_secret\x18\x10 \x01(\tR\x15agentsImagePullSecret\x12\x18\n" +
-	"\arelease\x18\x11 \x01(\tR\arelease\"\x88\x01\n" +
+	"\arelease\x18\x11 \x01(\tR\arelease\x12\x1d\n" +
+	"\n" +
+	"cache_mode\x18\x12 \x01(\tR\tcacheMode\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +

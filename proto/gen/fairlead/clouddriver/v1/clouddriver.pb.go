@@ -103,7 +103,10 @@ type ExecuteRequest struct {
 	// The Spinnaker application, for the operation history. May be empty.
 	Application string `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"`
 	// Set when Clouddriver reads a resource to report its status. Ignored unless the command gets one resource.
-	HealthCheck   *HealthCheck `protobuf:"bytes,10,opt,name=health_check,json=healthCheck,proto3" json:"health_check,omitempty"`
+	HealthCheck *HealthCheck `protobuf:"bytes,10,opt,name=health_check,json=healthCheck,proto3" json:"health_check,omitempty"`
+	// One of Clouddriver's caching agents runs the command. Ignored unless the command lists resources. A poll omits the
+	// kinds that the cluster does not serve, does not wait for a disconnected agent, and has no history entry.
+	Poll          bool `protobuf:"varint,11,opt,name=poll,proto3" json:"poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +209,13 @@ func (x *ExecuteRequest) GetHealthCheck() *HealthCheck {
 		return x.HealthCheck
 	}
 	return nil
+}
+
+func (x *ExecuteRequest) GetPoll() bool {
+	if x != nil {
+		return x.Poll
+	}
+	return false
 }
 
 // HealthCheck asks the bridge to return the health of a resource in Exit.health.
@@ -605,7 +615,9 @@ type Exit struct {
 	// member.
 	NeedsMember bool `protobuf:"varint,4,opt,name=needs_member,json=needsMember,proto3" json:"needs_member,omitempty"`
 	// The result of ExecuteRequest.health_check. Unset if the bridge has nothing to add to Clouddriver's status.
-	Health        *Health `protobuf:"bytes,5,opt,name=health,proto3" json:"health,omitempty"`
+	Health *Health `protobuf:"bytes,5,opt,name=health,proto3" json:"health,omitempty"`
+	// The poll failed only because the API server denied access to some kinds. The output is complete for the others.
+	Denied        bool `protobuf:"varint,6,opt,name=denied,proto3" json:"denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -673,6 +685,13 @@ func (x *Exit) GetHealth() *Health {
 		return x.Health
 	}
 	return nil
+}
+
+func (x *Exit) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
 }
 
 type RolloutRequest struct {
@@ -1660,8 +1679,8 @@ type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// A ManagedAccount in JSON, ready for ObjectMapper.convertValue(map, ManagedAccount.class): name, kubectlExecutable
-	// "agent://NAME", serviceAccount true, cacheThreads 0, checkPermissionsOnStartup false, and the settings that the
-	// agent declared.
+	// "agent://NAME", serviceAccount true, cacheThreads 0 (1 in polling mode), checkPermissionsOnStartup false, and the
+	// settings that the agent declared.
 	Definition *structpb.Struct `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
 	// The names of the Clouddriver caching agents that own this account's rows, such as
 	// "prod/KubernetesCoreCachingAgent[1/1]".
@@ -1669,9 +1688,12 @@ type Account struct {
 	// Table types that those agents are authoritative for.
 	Types []string `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty"`
 	// The account is a group, and the bridge supports Rollout for it.
-	Group         bool `protobuf:"varint,5,opt,name=group,proto3" json:"group,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Group bool `protobuf:"varint,5,opt,name=group,proto3" json:"group,omitempty"`
+	// In polling mode, the customResources of the definition that were declared, as opposed to discovered. Only these
+	// need a caching agent of their own.
+	DeclaredCustomKinds []string `protobuf:"bytes,6,rep,name=declared_custom_kinds,json=declaredCustomKinds,proto3" json:"declared_custom_kinds,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -1739,6 +1761,13 @@ func (x *Account) GetGroup() bool {
 	return false
 }
 
+func (x *Account) GetDeclaredCustomKinds() []string {
+	if x != nil {
+		return x.DeclaredCustomKinds
+	}
+	return nil
+}
+
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset for older plugins.
@@ -1792,7 +1821,9 @@ type SelfCheck struct {
 	// Why agent accounts do not work in this Clouddriver. Empty if no such problem is known.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The plugin's features and checks that do not work in this Clouddriver.
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Where this Clouddriver keeps its cache: "sql", "redis" or "memory". Empty for older plugins, which require "sql".
+	Cache         string `protobuf:"bytes,4,opt,name=cache,proto3" json:"cache,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1846,6 +1877,13 @@ func (x *SelfCheck) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *SelfCheck) GetCache() string {
+	if x != nil {
+		return x.Cache
+	}
+	return ""
 }
 
 type GetStatusResponse struct {
@@ -2232,7 +2270,7 @@ var File_fairlead_clouddriver_v1_clouddriver_proto protoreflect.FileDescriptor
 
 const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\n" +
-	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\x1cgoogle/protobuf/struct.proto\"\xf1\x02\n" +
+	")fairlead/clouddriver/v1/clouddriver.proto\x12\x17fairlead.clouddriver.v1\x1a\x1cgoogle/protobuf/struct.proto\"\x85\x03\n" +
 	"\x0eExecuteRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x14\n" +
@@ -2245,7 +2283,8 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\bplanning\x18\b \x01(\v2!.fairlead.clouddriver.v1.PlanningR\bplanning\x12 \n" +
 	"\vapplication\x18\t \x01(\tR\vapplication\x12G\n" +
 	"\fhealth_check\x18\n" +
-	" \x01(\v2$.fairlead.clouddriver.v1.HealthCheckR\vhealthCheck\"&\n" +
+	" \x01(\v2$.fairlead.clouddriver.v1.HealthCheckR\vhealthCheck\x12\x12\n" +
+	"\x04poll\x18\v \x01(\bR\x04poll\"&\n" +
 	"\vHealthCheck\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\rR\x06holdMs\"\xe3\x01\n" +
 	"\x06Health\x12;\n" +
@@ -2270,13 +2309,14 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06stderr\x18\x02 \x01(\fH\x00R\x06stderr\x123\n" +
 	"\x04exit\x18\x03 \x01(\v2\x1d.fairlead.clouddriver.v1.ExitH\x00R\x04exit\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\tR\x06resumeB\a\n" +
-	"\x05frame\"\xa6\x01\n" +
+	"\x05frame\"\xbe\x01\n" +
 	"\x04Exit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06killed\x18\x02 \x01(\bR\x06killed\x12\x16\n" +
 	"\x06shared\x18\x03 \x01(\bR\x06shared\x12!\n" +
 	"\fneeds_member\x18\x04 \x01(\bR\vneedsMember\x127\n" +
-	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\"\xdc\x04\n" +
+	"\x06health\x18\x05 \x01(\v2\x1f.fairlead.clouddriver.v1.HealthR\x06health\x12\x16\n" +
+	"\x06denied\x18\x06 \x01(\bR\x06denied\"\xdc\x04\n" +
 	"\x0eRolloutRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
@@ -2366,7 +2406,7 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x16HoldNewAccountsRequest\"s\n" +
 	"\x17HoldNewAccountsResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12<\n" +
-	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\xa9\x01\n" +
+	"\baccounts\x18\x02 \x03(\v2 .fairlead.clouddriver.v1.AccountR\baccounts\"\xdd\x01\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\n" +
@@ -2374,14 +2414,16 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"definition\x12%\n" +
 	"\x0ecaching_agents\x18\x03 \x03(\tR\rcachingAgents\x12\x14\n" +
 	"\x05types\x18\x04 \x03(\tR\x05types\x12\x14\n" +
-	"\x05group\x18\x05 \x01(\bR\x05group\"U\n" +
+	"\x05group\x18\x05 \x01(\bR\x05group\x122\n" +
+	"\x15declared_custom_kinds\x18\x06 \x03(\tR\x13declaredCustomKinds\"U\n" +
 	"\x10GetStatusRequest\x12A\n" +
 	"\n" +
-	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\"j\n" +
+	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\"\x80\x01\n" +
 	"\tSelfCheck\x12+\n" +
 	"\x11commands_verified\x18\x01 \x01(\bR\x10commandsVerified\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xac\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x14\n" +
+	"\x05cache\x18\x04 \x01(\tR\x05cache\"\xac\x01\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12\x1a\n" +
