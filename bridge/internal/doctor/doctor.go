@@ -63,6 +63,8 @@ type Target struct {
 	UnlistedResources map[string][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.
 	AccountsWithoutAgent []string
+	// FrozenAccounts and PausedAccounts are the names of the accounts that reject changes, and that are not cached.
+	FrozenAccounts, PausedAccounts []string
 	// CanRollBackCA is true between the activation of a new CA and the retirement of the previous CA.
 	CanRollBackCA bool
 	// Groups is the status of the groups and their rollouts. It is nil if no groups are defined.

@@ -24,6 +24,8 @@ const pluginCallGap = 10 * time.Second
 const CALockoutAdvice = `a CA rotation is in progress, and an agent without the new pin cannot connect; ` +
 	`give the agent the active pin from "fairlead ca show", or run "fairlead ca rollback"`
 
+const freezeAdvice = `wait for the freeze to expire, or lift it with "fairlead unfreeze PATTERN"`
+
 func fleetChecks() []check {
 	pluginSkipReason := func(env *checkInput) string {
 		if env.Plugin == nil {
@@ -108,7 +110,8 @@ func fleetChecks() []check {
 			}
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
-			return slices.Concat(checkAccountHealth(env), checkUnservedAccounts(env), checkUnlistedResources(env))
+			return slices.Concat(checkAccountHealth(env), checkUnservedAccounts(env), checkUnlistedResources(env),
+				checkSuspendedAccounts(env))
 		}},
 	}
 }
@@ -144,6 +147,19 @@ func checkUnlistedResources(env *checkInput) []Finding {
 	}
 	return warningFinding(text, fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix",
 		shell.Quote(names[0])))
+}
+
+// checkSuspendedAccounts reports the frozen and the paused accounts. The findings are only warnings, because both
+// states are intentional.
+func checkSuspendedAccounts(env *checkInput) (findings []Finding) {
+	if names := slices.Sorted(slices.Values(env.FrozenAccounts)); len(names) > 0 {
+		findings = warningFinding("a freeze rejects changes to "+summarizeNames(names), freezeAdvice)
+	}
+	if names := slices.Sorted(slices.Values(env.PausedAccounts)); len(names) > 0 {
+		findings = append(findings, warningFinding("caching is paused for "+summarizeNames(names),
+			fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))...)
+	}
+	return findings
 }
 
 // summarizeNames joins the first maxListedNames names, and counts the others.

@@ -6,7 +6,9 @@ import "context"
 type GroupsStatus struct {
 	// UnavailableReasons has one message for each group that is unavailable to Clouddriver.
 	UnavailableReasons []string
-	// RolloutFindings has one finding for each rollout that needs attention.
+	// FrozenGroups are the names of the groups that have a freeze.
+	FrozenGroups []string
+	// RolloutFindings has one finding for each rollout that needs attention, and for each fault that blocks rollouts.
 	RolloutFindings []Finding
 	// RolloutsErr is the error from reading the rollouts. If it is set, RolloutFindings may be incomplete.
 	RolloutsErr error
@@ -39,6 +41,10 @@ func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Find
 func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.RolloutFindings {
 		findings = append(findings, warningFinding(f.Text, f.Fix)...)
+	}
+	if names := env.Groups.FrozenGroups; len(names) > 0 {
+		findings = append(findings, warningFinding("a freeze rejects rollouts of "+summarizeNames(names),
+			freezeAdvice)...)
 	}
 	if err := env.Groups.RolloutsErr; err != nil {
 		findings = append(findings, Finding{Level: Skipped, Text: "cannot check rollouts: " + err.Error()})

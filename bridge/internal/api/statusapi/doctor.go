@@ -58,15 +58,21 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
 	registered, _, _ := s.Registry.List()
 	for _, a := range registered {
+		name := a.Declaration.GetName()
+		if s.Groups.DescribeFreeze(name) != "" {
+			target.FrozenAccounts = append(target.FrozenAccounts, name)
+		}
 		if a.IsConnected() {
-			name := a.Declaration.GetName()
+			if s.Registry.PauseReason(name) != "" {
+				target.PausedAccounts = append(target.PausedAccounts, name)
+			}
 			target.AccountProblems[name] = a.Facts.GetProblem()
 			for _, f := range a.Facts.GetListFailures() {
 				target.UnlistedResources[name] = append(target.UnlistedResources[name],
 					accounthealth.DescribeResources(f.GetType(), f.GetNamespace()))
 			}
 		} else {
-			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, a.Declaration.GetName())
+			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)
 		}
 	}
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {

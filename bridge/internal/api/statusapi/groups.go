@@ -25,7 +25,14 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		return nil
 	}
 	groups := &doctor.GroupsStatus{UnavailableReasons: s.Groups.Problems()}
+	if reason := s.Groups.Breaker.OpenReason(); reason != "" {
+		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason,
+			Fix: `groups reject rollouts while it is open; run "fairlead operations --outcome failed" to find the cause`})
+	}
 	for _, state := range s.Groups.States() {
+		if s.Groups.DescribeFreeze(state.Name) != "" {
+			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
+		}
 		if state.WaveProblem != "" {
 			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
 				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem),
