@@ -90,7 +90,8 @@ func (a Account) With(r Resource) Account {
 	return a
 }
 
-// Item is a resource with its health. Its Application is that of its topmost owner.
+// Item is a resource with its health. Its Application is that of its topmost owner, and empty for a standalone pod
+// whose application has no workloads in the account.
 type Item struct {
 	Resource
 	Account string
@@ -158,6 +159,9 @@ func (a *AssessedAccount) Dependents(key cats.Key, limit int) Matches {
 func (a *AssessedAccount) item(i int32) Item {
 	item := Item{Resource: a.table.resource(i), Account: a.Name, Health: a.health(i), Reason: a.cachedReason(i)}
 	item.Application = a.table.text(a.table.records[a.table.root(i)].application)
+	if a.table.isStandalonePod(&a.table.records[i]) && len(a.table.workloadsOf(item.Application)) == 0 {
+		item.Application = ""
+	}
 	if item.Health == Stale {
 		reason := a.staleReason(i) + "; last known state: " + a.cachedHealth(i).String()
 		if item.Reason != "" {

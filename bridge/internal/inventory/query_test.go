@@ -29,9 +29,25 @@ func crashingPod(phase, metadata string) string {
 "containerStatuses":[{"name":"app","state":{"waiting":{"reason":"CrashLoopBackOff"}}}]}}`, metadata, phase)
 }
 
+const customOwner = `,"ownerReferences":[{"apiVersion":"example.com/v1","kind":"DB","name":"web","controller":true}]`
+
+func TestApplications_OmitThoseWithOnlyStaticOrBarePods(t *testing.T) {
+	for _, owner := range []string{"",
+		`,"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"control-plane","controller":true}]`} {
+		s, account := Assessor{Now: time.Now()}, newTestAccount(t, "prod", crashingPod("Running", owner))
+		if applications := s.Applications([]Account{account}); len(applications) > 0 {
+			t.Errorf("owner %q: got the applications %v", owner, applications)
+		}
+		pod, _ := s.Assess(account).Find(cats.Key{Type: kindPod, Scope: "shop", Name: "web-0"})
+		if pod.Health != Degraded || pod.Application != "" {
+			t.Errorf("owner %q: the pod is %s in the application %q", owner, pod.Health, pod.Application)
+		}
+	}
+}
+
 func TestVersions_UsePodImagesOnlyWithoutController(t *testing.T) {
 	for want, manifests := range map[string][]string{"7 in 1 cluster": nil, "1 in 1 cluster": web("1", 1, 0)} {
-		account := newTestAccount(t, "prod", append(manifests, crashingPod("Running", ""))...)
+		account := newTestAccount(t, "prod", append(manifests, crashingPod("Running", customOwner))...)
 		if versions, _ := (Assessor{Now: time.Now()}).Versions([]Account{account}, "web"); Summarize(versions) != want {
 			t.Errorf("got %q, want %q", Summarize(versions), want)
 		}
@@ -81,8 +97,7 @@ func TestApplications_AssessHealth(t *testing.T) {
 		"bare pod crashes": {want: Degraded, reason: "(CrashLoopBackOff)",
 			manifests: append(deployment(0, 0, 0), crashingPod("Running", ""))},
 		"pod of a custom resource crashes": {want: Degraded, reason: "(CrashLoopBackOff)",
-			manifests: []string{crashingPod("Running",
-				`,"ownerReferences":[{"apiVersion":"example.com/v1","kind":"DB","name":"web","controller":true}]`)}},
+			manifests: []string{crashingPod("Running", customOwner)}},
 		"bare pod has ended": {want: Healthy, manifests: append(deployment(0, 0, 0), crashingPod("Failed", ""))},
 		"bare pod is being deleted": {want: Healthy, manifests: append(deployment(0, 0, 0),
 			crashingPod("Running", `,"deletionTimestamp":"2026-01-01T00:00:00Z"`))},

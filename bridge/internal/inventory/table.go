@@ -196,13 +196,20 @@ func (t *table) decidesCronJob(a, b *record) bool {
 }
 
 // selectWorkloads finds the workloads and pods without an indexed owner. It omits history: ReplicaSets that were scaled
-// down, finished pods, and all but the newest Job of each Spinnaker cluster.
+// down, finished pods, and all but the newest Job of each Spinnaker cluster. As in Spinnaker, a standalone pod does not
+// create an application, so it counts only if the account has another workload of its application.
 func (t *table) selectWorkloads() {
 	newestJobs := map[[3]textID]int{}
+	applications := map[string]bool{}
+	for i := range t.records {
+		if r := &t.records[i]; r.owner == none && r.kind() != kindNamespace && !t.isStandalonePod(r) {
+			applications[strings.ToLower(t.text(r.application))] = true
+		}
+	}
 	for i := range t.records {
 		r := &t.records[i]
 		if r.owner != none || t.isFinishedPod(r) || r.kind() == kindNamespace || r.has(flagScaledDown) ||
-			t.text(r.application) == "" {
+			t.text(r.application) == "" || !applications[strings.ToLower(t.text(r.application))] {
 			continue
 		}
 		if r.kind() == kindJob {
@@ -223,4 +230,10 @@ func (t *table) selectWorkloads() {
 func (t *table) isFinishedPod(r *record) bool {
 	phase := t.text(r.phase)
 	return r.kind() == kindPod && (phase == "Succeeded" || phase == "Failed" || r.has(flagDeleting))
+}
+
+// isStandalonePod reports whether r is a static pod, whose controller is its node, or a pod without a controller.
+func (t *table) isStandalonePod(r *record) bool {
+	controller := t.text(r.ownerKind)
+	return r.kind() == kindPod && (controller == "" || strings.EqualFold(controller, "node"))
 }
