@@ -36,6 +36,7 @@ func TestGroupForm(t *testing.T) {
 	b := f.startBrowser(f.createToken("operator", ""))
 	for _, step := range []func(*fixture, *browser){
 		createGroupAfterPreview, editGroupWithConflict, editGroupWithEverySetting, rejectInvalidGroups, checkGroupRoles,
+		warnAboutEmptyWaves,
 	} {
 		step(f, b)
 	}
@@ -181,4 +182,21 @@ func checkGroupRoles(f *fixture, _ *browser) {
 		user.expectPost("/console/groups/shops/sync", "accounts=bank", http.StatusForbidden)
 	}
 	f.expectDefinition("shops", `{"name":"shops","accounts":["bank"]}`)
+}
+
+// warnAboutEmptyWaves checks the warning about a wave that is not larger than an earlier one.
+func warnAboutEmptyWaves(f *fixture, _ *browser) {
+	operator := f.logIn(f.adminToken())
+	for waves, want := range map[string]string{
+		"3,1":         "waves[1] is always empty",
+		"2,50%25,2":   "waves[2] is always empty",
+		"50%25,10%25": "waves[1] is always empty",
+		"3,10%25,4":   "!always empty",
+	} {
+		operator.expectPost("/console/set-group", "name=new&accounts=shop-*&waves="+waves, http.StatusOK, want)
+	}
+	response := f.callAdmin("SetGroup", map[string]any{"definition": `{"name":"new","accounts":["*"],"waves":[3,1]}`})
+	if !strings.Contains(response, "waves[1] is always empty") {
+		f.t.Errorf("SetGroup returned no warning: %s", response)
+	}
 }

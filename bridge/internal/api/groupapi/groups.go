@@ -132,7 +132,7 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	response := &adminv1.SetGroupResponse{Warnings: g.Groups.ValueWarnings(name)}
+	response := &adminv1.SetGroupResponse{Warnings: g.Groups.DefinitionWarnings(name)}
 	for _, s := range g.Groups.States() {
 		if s.Name == name {
 			response.WaveProblem = s.WaveProblem

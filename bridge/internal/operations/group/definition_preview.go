@@ -41,8 +41,17 @@ func (g *Groups) PreviewDefinition(spec *groupspec.Spec) (DefinitionPreview, err
 	slices.Sort(p.Removed)
 	names := accountNames(all)
 	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
-		unmatchedPatterns("excluded pattern", spec.Except, names), g.valueWarnings(spec))
+		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), g.valueWarnings(spec))
 	return p, nil
+}
+
+// DefinitionWarnings returns the likely mistakes in the waves and values of a group.
+func (g *Groups) DefinitionWarnings(name string) []string {
+	spec := g.findSpec(name)
+	if spec == nil {
+		return nil
+	}
+	return append(spec.WaveWarnings(), g.valueWarnings(spec)...)
 }
 
 // unmatchedPatterns returns warnings about the patterns that match no account. noun describes one pattern.

@@ -59,11 +59,9 @@ func (g *Groups) ListValues(name string) (ValueList, error) {
 	return list, nil
 }
 
-// ValueWarnings returns the likely mistakes in the values of a group that do not fail every rollout.
-func (g *Groups) ValueWarnings(name string) []string { return g.valueWarnings(g.findSpec(name)) }
-
+// valueWarnings returns the likely mistakes in the values of a group that do not fail every rollout.
 func (g *Groups) valueWarnings(spec *groupspec.Spec) (warnings []string) {
-	if spec == nil || len(spec.ValueNames()) == 0 {
+	if len(spec.ValueNames()) == 0 {
 		return nil
 	}
 	if !spec.Substitute {

@@ -85,3 +85,19 @@ func (s *Spec) validateWaves() (problems []error) {
 	}
 	return problems
 }
+
+// WaveWarnings returns a message for each wave that no member can be in, because an earlier wave is at least as large.
+// It does not compare a number with a percentage, because their order depends on the number of members.
+func (s *Spec) WaveWarnings() (messages []string) {
+	for i, w := range s.Waves {
+		covers := func(earlier Wave) bool {
+			return earlier.Selector == nil && earlier.Accounts >= w.Accounts && earlier.Share >= w.Share
+		}
+		if j := slices.IndexFunc(s.Waves[:i], covers); j >= 0 && w.Selector == nil {
+			messages = append(messages, fmt.Sprintf("waves[%d] is always empty, because its size of %s does not "+
+				"exceed the size of waves[%d], %s; a size includes all earlier waves, so increase it or remove the wave",
+				i, w.formatSize(), j, s.Waves[j].formatSize()))
+		}
+	}
+	return messages
+}
