@@ -56,7 +56,8 @@ func (c *Console) handleFreezeForm(req *pageRequest) error {
 // otherwise.
 func (c *Console) handleFreeze(req *pageRequest) error {
 	if !isOperatorOrManager(req.user) {
-		return permissionError(req, freezePermissionMessage)
+		return c.auditDenial(req, "account.freeze", req.PostFormValue("patterns"),
+			permissionError(req, freezePermissionMessage))
 	}
 	value := func(key string) string { return strings.TrimSpace(req.PostFormValue(key)) }
 	p := &freezeFormPage{Patterns: value("patterns"), End: value("end"), Reason: value("reason"),
@@ -66,7 +67,7 @@ func (c *Console) handleFreeze(req *pageRequest) error {
 		return c.renderFreezeForm(req, p, connect.NewError(connect.CodeInvalidArgument, err))
 	}
 	if p.Preview, err = c.previewFreeze(req, request); err != nil {
-		return c.renderFreezeForm(req, p, err)
+		return c.renderFreezeForm(req, p, c.auditDenial(req, "account.freeze", p.Patterns, err))
 	}
 	p.Preview.Digest = digestOf(p.Patterns, p.End)
 	switch confirmed := value("confirm"); {

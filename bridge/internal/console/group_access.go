@@ -2,6 +2,8 @@ package console
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -40,6 +42,15 @@ func (c *Console) loadManagedGroup(req *pageRequest, name string) (g managedGrou
 // permissionError returns the error that the admin API returns to a user who does not meet a requirement.
 func permissionError(req *pageRequest, requirement string) error {
 	return admin.Caller{Identity: req.user}.PermissionError(requirement)
+}
+
+// auditDenial returns err, and records it in the audit log if it denies a submitted form. Call it for the checks that
+// precede a change, because the API audits only the changes that reach it. action is the API's name for the change.
+func (c *Console) auditDenial(req *pageRequest, action, target string, err error) error {
+	if req.Method == http.MethodPost && connect.CodeOf(err) == connect.CodePermissionDenied {
+		c.backend.RecordDenial(req.Context(), action, validUTF8(strings.ReplaceAll(target, "\x00", "")), err)
+	}
+	return err
 }
 
 // isOperatorOrManager reports whether a user can change at least some accounts.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -126,7 +127,8 @@ func (c *Console) renderReadOnlyGroup(req *pageRequest, g managedGroup) error {
 // handleSetGroup previews or saves the form, for a new group or for the group in the path.
 func (c *Console) handleSetGroup(req *pageRequest) error {
 	if !canEditGroups(req) {
-		return permissionError(req, admin.GroupPermissionMessage)
+		return c.auditDenial(req, "group.set", cmp.Or(req.PathValue("name"), req.PostFormValue("name")),
+			permissionError(req, admin.GroupPermissionMessage))
 	}
 	p := &groupFormPage{}
 	name := req.PathValue("name")
@@ -172,7 +174,7 @@ func (c *Console) submitGroupForm(req *pageRequest, p *groupFormPage, confirmedD
 		err = c.checkPatternsWithSpaces(req, &p.base, &d)
 	}
 	if err != nil {
-		return c.renderGroupError(req, p, err)
+		return c.renderGroupError(req, p, c.auditDenial(req, "group.set", d.Name, err))
 	}
 	p.Preview = newGroupPreview(r.Msg, digest)
 	if p.Revision != "" {

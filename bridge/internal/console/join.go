@@ -165,7 +165,7 @@ func (c *Console) renderJoinForm(req *pageRequest, status int, f joinForm) error
 
 func (c *Console) handleJoin(req *pageRequest) error {
 	if !canAddAccounts(req.user) {
-		return errAddAccountForbidden
+		return c.auditDenial(req, "token.create", req.PostFormValue("account"), errAddAccountForbidden)
 	}
 	field := func(name string) string { return strings.TrimSpace(req.PostFormValue(name)) }
 	f := joinForm{

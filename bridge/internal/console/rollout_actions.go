@@ -38,8 +38,8 @@ func (s rolloutSummary) CanRollBack() bool {
 }
 
 // findManagedRollout is like findRollout, but returns an error unless the user may change the rollout. The API checks
-// the permission again.
-func (c *Console) findManagedRollout(req *pageRequest) (rolloutSummary, error) {
+// the permission again. action names the change in the audit log.
+func (c *Console) findManagedRollout(req *pageRequest, action string) (rolloutSummary, error) {
 	switch r, err := c.findRollout(req); {
 	case err != nil:
 		return rolloutSummary{}, err
@@ -47,8 +47,8 @@ func (c *Console) findManagedRollout(req *pageRequest) (rolloutSummary, error) {
 		return rolloutSummary{}, connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf("group %q was deleted, so its rollouts cannot be aborted or rolled back", r.GetGroup()))
 	case !r.GetCanManage():
-		return rolloutSummary{}, admin.CallerFromContext(req.Context()).PermissionError(
-			fmt.Sprintf("group %q: %s", r.GetGroup(), admin.GroupPermissionMessage))
+		return rolloutSummary{}, c.auditDenial(req, action, r.GetGroup(),
+			permissionError(req, fmt.Sprintf("group %q: %s", r.GetGroup(), admin.GroupPermissionMessage)))
 	default:
 		return summarizeRollout(r), nil
 	}
@@ -73,7 +73,7 @@ func (c *Console) renderAbort(req *pageRequest, status int, p abortPage) error {
 }
 
 func (c *Console) handleConfirmAbort(req *pageRequest) error {
-	r, err := c.findManagedRollout(req)
+	r, err := c.findManagedRollout(req, "group.abort")
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c *Console) handleConfirmAbort(req *pageRequest) error {
 }
 
 func (c *Console) handleAbort(req *pageRequest) error {
-	r, err := c.findManagedRollout(req)
+	r, err := c.findManagedRollout(req, "group.abort")
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (c *Console) renderRollback(req *pageRequest, status int, p rollbackPage) e
 }
 
 func (c *Console) handleConfirmRollback(req *pageRequest) error {
-	r, err := c.findManagedRollout(req)
+	r, err := c.findManagedRollout(req, "group.rollback")
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (p *rollbackPage) setPrediction(r *adminv1.Rollout) {
 
 // handleRollback starts a rollback and shows its progress. The bridge runs the rollback without this request.
 func (c *Console) handleRollback(req *pageRequest) error {
-	r, err := c.findManagedRollout(req)
+	r, err := c.findManagedRollout(req, "group.rollback")
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,12 @@ func (ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (ctx
 	return WithCaller(ctx, Caller{id, remote}), cancel
 }
 
+// RecordDenial adds a change to the audit log that the console denied without calling the API. ctx must come from
+// RequestContext.
+func (d ConsoleBackend) RecordDenial(ctx context.Context, action, target string, err error) {
+	d.server.opts.Audit.Record(ctx, &AccessDecision{Action: action, Target: target}, err)
+}
+
 // API returns an in-process client for the admin API. Each call runs as the user in its context (see RequestContext).
 func (d ConsoleBackend) API() adminv1connect.AdminServiceClient {
 	// Disable compression, which has no benefit within one process.

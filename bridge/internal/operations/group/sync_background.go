@@ -95,10 +95,8 @@ func (b *BackgroundSyncs) Start(ctx context.Context, name string, accounts []str
 	case <-time.After(syncStartTimeout):
 		return "", SyncResult{}, errors.New("the bridge is starting or shutting down; nothing was changed")
 	}
-	select {
-	case r := <-replies:
-		return r.rolloutID, r.result, r.err
-	case <-ctx.Done():
-		return "", SyncResult{}, fmt.Errorf("the caller disconnected, and the sync continues: %w", ctx.Err())
-	}
+	// Wait even if the caller disconnects, because the audit log records the result. Every job replies: its operations
+	// have deadlines, and a shutdown cancels it.
+	r := <-replies
+	return r.rolloutID, r.result, r.err
 }
