@@ -52,8 +52,6 @@ func (auditPage) Action(e *adminv1.AuditEntry) string {
 		return "Preview sync of"
 	case action == "group.sync" && strings.HasPrefix(detail, "noWait=true "):
 		return "Start sync of"
-	case action == "group.sync":
-		return "Sync group"
 	case action == "group.rollback" && strings.Contains(detail, " dryRun=true "):
 		return "Preview rollback of"
 	}

@@ -41,6 +41,9 @@ type syncRow struct {
 	// Result is "Create" or "Update" for a change, and the reason for a problem.
 	Result  string
 	Members nameList
+	// Drift has the fields that an update overwrites. DriftWarning is set if they are not known for every resource.
+	Drift        []driftResource
+	DriftWarning string
 }
 
 // skippedResource is a resource whose stored state is outdated.
@@ -53,7 +56,7 @@ func (p *syncPage) IsInSync() bool {
 
 // HasUpdates reports whether the sync would change a resource that exists.
 func (p *syncPage) HasUpdates() bool {
-	return slices.ContainsFunc(p.Changes, func(row syncRow) bool { return row.Result == "Update" })
+	return slices.ContainsFunc(p.Changes, func(row syncRow) bool { return row.Result == updateResult })
 }
 
 // handlePreviewSync dry-runs a sync, and asks the user to confirm its changes.
@@ -72,7 +75,7 @@ func (c *Console) handleSync(req *pageRequest) error {
 	name, accounts := req.PathValue("name"), splitPatterns(req.PostFormValue("accounts"))
 	if len(accounts) == 0 { // The API would sync all members, which nobody has confirmed.
 		if _, err := c.loadManagedGroup(req, name); err != nil {
-			return err
+			return c.auditDenial(req, "group.sync", name, err)
 		}
 		http.Redirect(req.w, req.Request, pagePath("groups", name, "sync"), http.StatusSeeOther)
 		return nil
@@ -91,6 +94,9 @@ func (c *Console) syncGroup(req *pageRequest, request *adminv1.SyncGroupRequest,
 			return
 		}
 		p.setResult(r.Msg)
+		if request.GetDryRun() {
+			c.addDrift(req.Context(), p)
+		}
 	})
 	if p.RolloutID != "" && !isWaiting {
 		http.Redirect(req.w, req.Request, pagePath("rollouts", p.RolloutID), http.StatusSeeOther)
@@ -111,7 +117,7 @@ func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 		for _, l := range a.GetLacked() {
 			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l.GetProblem(), a.GetName())}, problems
 			if l.GetProblem() == "" {
-				outcome.result, members, hasChange = "Update", changes, true
+				outcome.result, members, hasChange = updateResult, changes, true
 				if l.GetMissing() {
 					outcome.result = "Create"
 				}

@@ -136,7 +136,8 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 
 	b.clickAndLoad(`.actions a[href$="/sync"]`)
 	b.expectVisible(".verdict", fmt.Sprintf("The sync changes %d clusters", len(changed)+1), "leaves out 3 clusters")
-	b.expectVisible("#changes", "Create 1 cluster configmap/shop/settings "+missing, "Update")
+	b.expectVisible("#changes", "Create 1 cluster configmap/shop/settings "+missing, "Update", "data.color",
+		"<b>red</b>", "blue")
 	b.expectVisible("#not-synced", "2 clusters The agent is not connected", "<script>", rejecting)
 	b.inspect("group-sync")
 	if *screenshotDir != "" {
@@ -187,11 +188,17 @@ func checkSlowSync(f *fixture, clusters *fakeConfigMaps, account string) {
 	}
 	disconnect()
 	must.NoError(f.t, response.Body.Close())
-	f.WaitFor("the bridge has seen the disconnect", func() bool {
-		return strings.Contains(f.callAdmin("ListAudit", map[string]any{}), "the sync continues")
-	})
 	release()
 	f.waitForSyncs("complete complete")
+	var outcomes []string
+	f.WaitFor("both syncs are audited", func() bool {
+		outcomes = f.db.QueryStrings(f.t, `SELECT outcome FROM fairlead_audit WHERE detail LIKE 'noWait=true %'`)
+		return len(outcomes) == 2
+	})
+	if got := strings.Join(outcomes, ", "); got != "ok, ok" {
+		f.t.Errorf("the audit log has the outcomes %q for two syncs that started", got)
+	}
+	operator.expectGet("/console/", http.StatusOK, "<b>Sync group</b> shops", "!Check or sync")
 }
 
 // checkSyncStopsOnRevocation revokes a user's token during the first wave of the user's sync.
@@ -240,7 +247,7 @@ func TestDriftPage_ReplacesWaitingMessageWithResult(t *testing.T) {
 	b.inspect("group-no-drift")
 }
 
-func TestSyncPreview_WarnsThatUpdatesOverwriteDirectChanges(t *testing.T) {
+func TestSyncPreview_ShowsFieldsThatUpdatesOverwrite(t *testing.T) {
 	f, clusters := newDeployedGroup(t, 3)
 	operator := f.logIn(f.adminToken())
 	operator.expectGet("/console/rollouts/"+f.db.QueryStrings(t, `SELECT id FROM fairlead_group_change`)[0],
@@ -250,5 +257,5 @@ func TestSyncPreview_WarnsThatUpdatesOverwriteDirectChanges(t *testing.T) {
 	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "Create", "!overwrites")
 	clusters.live.Store(clusters.names[1], strings.Replace(settingsManifest, "blue", "red", 1))
 	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "overwrites changes that were made directly",
-		`href="/console/groups/shops/drift">check for drift`)
+		"data.color", "live <del>red</del> after the sync <ins>blue</ins>")
 }

@@ -87,7 +87,7 @@ var auditActionLabels = map[string]string{
 	"group.release":        "Reset circuit breaker",
 	"group.rollback":       "Roll back rollout of",
 	"group.set":            "Save group",
-	"group.sync":           "Check or sync group",
+	"group.sync":           "Sync group",
 	"key.rotate":           "Rotate encryption key",
 	"log.level":            "Set log level",
 	"migration.apply":      "Apply migration",
