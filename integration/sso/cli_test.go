@@ -1,6 +1,7 @@
 package sso
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -28,15 +29,24 @@ type command struct {
 	t      *testing.T
 	output *logbuffer.Buffer
 	done   chan error
+	kill   context.CancelFunc
 }
 
 func (c cli) start(args ...string) command {
-	process := exec.CommandContext(c.t.Context(), c.program, args...)
-	started := command{c.t, &logbuffer.Buffer{}, make(chan error, 1)}
+	ctx, kill := context.WithCancel(c.t.Context())
+	process := exec.CommandContext(ctx, c.program, args...)
+	started := command{c.t, &logbuffer.Buffer{}, make(chan error, 1), kill}
 	process.Env = []string{"HOME=" + c.home, "KUBECONFIG=" + os.DevNull}
 	process.Stdout, process.Stderr = started.output, started.output
 	go func() { started.done <- process.Run() }()
 	return started
+}
+
+// stop kills the process, and waits until it has ended.
+func (c command) stop() {
+	c.t.Helper()
+	c.kill()
+	_ = must.Receive(c.t, waitTimeout, "the command ends", c.done)
 }
 
 // await waits for output that matches pattern, and returns the first group.
@@ -103,12 +113,15 @@ func TestCLI_LogsInWithDex(t *testing.T) {
 	}
 
 	fairlead.expireLogin()
-	b.do(chromedp.Navigate(fairlead.start("console", "--no-browser").await(`(http://127\S+)\n`)))
+	console := fairlead.start("console", "--no-browser")
+	b.do(chromedp.Navigate(console.await(`(http://127\S+)\n`)))
 	b.expectRole("operator")
+	console.stop() // The process shares the login file, which expireLogin writes without the lock.
 
 	device := fairlead.start("login", "--device")
-	b.do(chromedp.Navigate(device.await(`open (\S+) and`)),
-		chromedp.SendKeys(chromedp.ID("user_code"), device.await(`enter the code (\S+)\n`)),
+	b.do(chromedp.Navigate(device.await(`open (\S+) and`)))
+	b.waitForPageWith("#user_code")
+	b.do(chromedp.SendKeys(chromedp.ID("user_code"), device.await(`enter the code (\S+)\n`)),
 		chromedp.Click(chromedp.ID("submit-login")))
 	b.logInToDex("viewer")
 	device.expect(true, "(viewer@example.com) with the viewer role")

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/pem"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -189,9 +190,28 @@ func (b browser) expectRole(role string) {
 // logInToDex fills in Dex's password form and approves the request.
 func (b browser) logInToDex(user string) {
 	b.t.Helper()
+	b.waitForPageWith("#password")
 	b.do(chromedp.SendKeys(chromedp.ID("login"), user+"@example.com"),
-		chromedp.SendKeys(chromedp.ID("password"), password), chromedp.Click(chromedp.ID("submit-login")),
-		chromedp.Click(chromedp.CSS(".theme-btn--success")))
+		chromedp.SendKeys(chromedp.ID("password"), password), chromedp.Click(chromedp.ID("submit-login")))
+	b.waitForPageWith(".theme-btn--success")
+	b.do(chromedp.Click(chromedp.CSS(".theme-btn--success")))
+}
+
+// waitForPageWith waits until a page with an element has loaded completely. A click does not wait for the next page,
+// whose elements exist before its style sheets and fonts have positioned them, so an early click can miss.
+func (b browser) waitForPageWith(selector string) {
+	b.t.Helper()
+	expression := fmt.Sprintf(`document.querySelector(%q) !== null && document.readyState === "complete" &&
+		document.fonts.status === "loaded"`, selector)
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
+		// The evaluation fails during a navigation.
+		if isLoaded, err := chromedp.Run(b, chromedp.Evaluate[bool](expression)); err == nil && isLoaded {
+			return
+		}
+		if time.Now().After(deadline) {
+			b.t.Fatalf("no %s in %s", selector, b.text())
+		}
+	}
 }
 
 func expectContains(t *testing.T, text string, wants ...string) {
