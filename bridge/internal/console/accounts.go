@@ -101,6 +101,8 @@ type accountsPage struct {
 	Accounts            []*adminv1.Account
 	HealthFilterOptions []string
 	CanAddAccounts      bool
+	// ApplicationWarning explains why the list may not show every account with an unhealthy application.
+	ApplicationWarning string
 }
 
 // accountsSnapshot is a cached list of all accounts.
@@ -130,8 +132,14 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	var applications *adminv1.ListApplicationHealthResponse
+	failed := loadSections(req.Context(), map[string]func(context.Context) error{
+		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest("")),
+	})
+	all = withApplicationHealth(all, applications)
 	p := accountsPage{table: req.newTable(), HealthFilterOptions: healthFilters(),
-		CanAddAccounts: canAddAccounts(req.user)}
+		CanAddAccounts:     canAddAccounts(req.user),
+		ApplicationWarning: applicationAttention(applications, "", failed["applications"]).Warning}
 	if state := p.QueryParam("state"); state != "" && state != "unwell" && !slices.Contains(p.HealthFilterOptions,
 		state) {
 		// Older links filter by the API's state, such as "stale".
@@ -150,13 +158,16 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 
 // healthFilters returns the state filters that partition the accounts, the most severe first.
 func healthFilters() []string {
-	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), partlyCachedState,
-		string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Healthy)}
+	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
+		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Healthy)}
 }
 
 // displayedHealth returns the value of healthFilters that matches an account.
 func displayedHealth(a *adminv1.Account) string {
-	if isPartlyCached(a) {
+	switch {
+	case hasUnhealthyApplications(a):
+		return unhealthyApplicationsState
+	case isPartlyCached(a):
 		return partlyCachedState
 	}
 	return string(accounthealth.ForAccount(a))

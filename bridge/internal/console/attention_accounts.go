@@ -110,8 +110,12 @@ func accountCause(a *adminv1.Account) string {
 // statusPill is a state's display text and the CSS class that colors it.
 type statusPill struct{ Label, CSSClass string }
 
-// accountStatus returns an account's health for display. A healthy account is not green if it is partly cached.
+// accountStatus returns an account's health for display. A healthy account is not green if it is partly cached or has
+// an unhealthy application.
 func accountStatus(a *adminv1.Account) statusPill {
+	if hasUnhealthyApplications(a) {
+		return statusPill{stateLabel(unhealthyApplicationsState), "bad"}
+	}
 	if isPartlyCached(a) {
 		return statusPill{stateLabel(partlyCachedState), "fair"}
 	}

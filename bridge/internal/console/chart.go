@@ -50,23 +50,24 @@ func roundUpAxisMax(v float64) float64 {
 func cacheLagChart(minutes []*adminv1.Minute) chart {
 	c := chart{ID: "freshness", Title: "Cache lag", ScreenReaderText: "No cache updates in the last hour."}
 	top := 0.0
-	var last *adminv1.Minute
 	for _, m := range minutes {
-		if m.GetChanges() > 0 {
-			top, last = max(top, float64(m.GetP99Ms())), m
-		}
+		top = max(top, float64(m.GetP99Ms()))
 	}
+	last, age := latestCacheLag(minutes)
 	if last == nil {
 		c.LatestValue, c.Caption = "–", "No cache updates in the last hour"
 		return c
 	}
 	top = roundUpAxisMax(top)
 	c.YMaxLabel = formatMillis(uint64(top))
-	c.LatestValue, c.Unit = splitUnit(formatMillis(last.GetP99Ms()))
-	c.Caption = fmt.Sprintf("From cluster event to cache: p99 %s, p50 %s", formatMillis(last.GetP99Ms()),
-		formatMillis(last.GetMedianMs()))
-	c.ScreenReaderText = fmt.Sprintf("Currently, p50 is %s and p99 is %s. The p99 did not exceed %s in the last hour.",
-		formatMillis(last.GetMedianMs()), formatMillis(last.GetP99Ms()), c.YMaxLabel)
+	if age <= maxCurrentLagAge {
+		c.LatestValue, c.Unit = formatCacheLag(last.GetP99Ms())
+		c.Caption = "From cluster event to cache (estimated): " + describeCacheLag(last)
+	} else {
+		c.LatestValue = "–"
+		c.Caption = fmt.Sprintf("The last cache updates were %d minutes ago: %s", age, describeCacheLag(last))
+	}
+	c.ScreenReaderText = fmt.Sprintf("%s. The p99 did not exceed %s in the last hour.", c.Caption, c.YMaxLabel)
 	hasData := func(i int) bool { return i >= 0 && i < len(minutes) && minutes[i].GetChanges() > 0 }
 	for _, l := range []struct {
 		name string

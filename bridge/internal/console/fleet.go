@@ -163,15 +163,18 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		"operations": loadInto(&operations, c.api.ListOperations,
 			&adminv1.ListOperationsRequest{Mutations: true, Limit: maxChangeCandidates, SinceSeconds: period}),
 	})
+	accounts = withApplicationHealth(accounts, applications)
+	unhealthyApplications := applicationAttention(applications, "", failed["applications"])
 	f := fleetPage{
 		Attention: append(attention{
 			bridgeAttention(status.GetBridges(), failed["bridges"]),
 			rolloutAttention(problems, failed["problems"]),
 			groupAttention(problems),
 			frozenGroupAttention(frozenGroups, failed["freezes"]),
-			applicationAttention(applications, "", failed["applications"]),
+			unhealthyApplications,
+			cacheLagAttention(activity.GetMinutes()),
 		}, accountAttention(accounts, failed["accounts"])...),
-		AccountCount: len(accounts), HealthCounts: countByHealth(accounts),
+		AccountCount: len(accounts), HealthCounts: countByHealth(accounts, unhealthyApplications.Warning == ""),
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),
 		Rollouts:            rollouts.GetRollouts(),
 		Changes:             recentChanges(audit.GetEntries(), operations.GetOperations()),
@@ -185,14 +188,18 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }
 
-// countByHealth counts accounts with the filters of the account list. It omits the values that no account has.
-func countByHealth(all []*adminv1.Account) (counts []healthCount) {
+// countByHealth counts accounts with the filters of the account list. It omits the values that no account has. No count
+// is green while the health of applications is unknown.
+func countByHealth(all []*adminv1.Account, isApplicationHealthKnown bool) (counts []healthCount) {
 	for _, state := range healthFilters() {
 		count := healthCount{Health: state}
 		for _, a := range all {
 			if matchesState(a, state) {
 				count.Count, count.CSSClass = count.Count+1, accountStatus(a).CSSClass
 			}
+		}
+		if count.CSSClass == "good" && !isApplicationHealthKnown {
+			count.CSSClass = "none"
 		}
 		if count.Count > 0 {
 			counts = append(counts, count)

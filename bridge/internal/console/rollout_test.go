@@ -65,6 +65,8 @@ func TestRolloutPage_ExplainsAndRollsBackCrashingCanary(t *testing.T) {
 	must.NoError(t, err)
 	f := &fixture{t: t, Bridge: &bridgetest.Bridge{URL: fleet.Env.Bridges[0].Admin}}
 	b := f.startBrowser(strings.TrimSpace(string(token)))
+	b.awaitText("#recent-rollouts", "Stopped")
+	b.expectVisible("#recent-rollouts", "image 1 → crash")
 	b.open("/console/groups")
 	b.awaitText("tbody", "shops", "Stopped", "stopped in wave 1 of 3", "crash loop")
 	b.saveScreenshots("groups")

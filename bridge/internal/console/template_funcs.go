@@ -52,6 +52,7 @@ var templateFuncs = template.FuncMap{
 	"verb":        verbLabel,
 	"user":        userLabel,
 
+	"imageChange": describeImageChange,
 	"isDryRun":    isDryRun,
 	"rolloutMark": rolloutMark,
 }

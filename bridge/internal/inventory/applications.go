@@ -9,6 +9,8 @@ type Application struct {
 	Health Health
 	// Accounts counts the accounts by the health of their worst workload.
 	Accounts Counts
+	// UnhealthyAccounts names the accounts that count as failed or degraded.
+	UnhealthyAccounts []string
 
 	worst position
 	// lastAccount and lastHealth are the account that was counted last, and how it was counted.
@@ -34,6 +36,9 @@ func (s Assessor) Applications(accounts []Account) map[string]*Application {
 			}
 			if h < a.Health {
 				a.Health, a.worst = h, position{assessed, i}
+			}
+			if h.IsUnhealthy() && (a.lastAccount != assessed || !a.lastHealth.IsUnhealthy()) {
+				a.UnhealthyAccounts = append(a.UnhealthyAccounts, account.Name)
 			}
 			if a.lastAccount == assessed {
 				a.Accounts[a.lastHealth]--

@@ -43,7 +43,11 @@ func (v *ApplicationsHandler) ListApplicationHealth(ctx context.Context,
 			return nil, respond.Unavailable(err)
 		}
 	}
+	unhealthyAccounts := map[string]bool{}
 	for _, a := range applications {
+		for _, account := range a.UnhealthyAccounts {
+			unhealthyAccounts[account] = true
+		}
 		if a.Health == inventory.Healthy && !coversAllAccounts {
 			a.Health = inventory.Unknown
 		}
@@ -51,6 +55,7 @@ func (v *ApplicationsHandler) ListApplicationHealth(ctx context.Context,
 			response.Unhealthy++
 		}
 	}
+	response.UnhealthyAccounts = slices.Sorted(maps.Keys(unhealthyAccounts))
 	sorted := slices.SortedFunc(maps.Values(applications), func(a, b *inventory.Application) int {
 		return cmp.Or(cmp.Compare(a.Health, b.Health), strings.Compare(a.Name, b.Name))
 	})

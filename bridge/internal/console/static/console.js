@@ -57,11 +57,12 @@
     }
     // Fields with equal markup can have different values.
     if (old.isEqualNode(next) && !(whole && old.querySelector(fields))) return;
+    // Only the user opens and closes a section.
     for (const { name } of [...old.attributes]) {
       if (!next.hasAttribute(name) && name !== "open") old.removeAttribute(name);
     }
     for (const { name, value } of [...next.attributes]) {
-      if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+      if (old.getAttribute(name) !== value && name !== "open") old.setAttribute(name, value);
     }
     if (old.hasAttribute("data-keyed")) {
       rows(old, next, whole);

@@ -6845,10 +6845,12 @@ type ListApplicationHealthResponse struct {
 	// The number of applications that match the request. If it exceeds the length of the list, the list is truncated.
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// How many of those are failed or degraded.
-	Unhealthy     uint32           `protobuf:"varint,3,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
-	Status        *InventoryStatus `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unhealthy uint32           `protobuf:"varint,3,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
+	Status    *InventoryStatus `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	// The sorted accounts in which a matching application is failed or degraded. The limit does not apply to this list.
+	UnhealthyAccounts []string `protobuf:"bytes,5,rep,name=unhealthy_accounts,json=unhealthyAccounts,proto3" json:"unhealthy_accounts,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListApplicationHealthResponse) Reset() {
@@ -6905,6 +6907,13 @@ func (x *ListApplicationHealthResponse) GetUnhealthy() uint32 {
 func (x *ListApplicationHealthResponse) GetStatus() *InventoryStatus {
 	if x != nil {
 		return x.Status
+	}
+	return nil
+}
+
+func (x *ListApplicationHealthResponse) GetUnhealthyAccounts() []string {
+	if x != nil {
+		return x.UnhealthyAccounts
 	}
 	return nil
 }
@@ -12303,12 +12312,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bcontains\x18\x01 \x01(\tR\bcontains\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1c\n" +
 	"\tunhealthy\x18\x03 \x01(\bR\tunhealthy\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xd9\x01\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x88\x02\n" +
 	"\x1dListApplicationHealthResponse\x12H\n" +
 	"\fapplications\x18\x01 \x03(\v2$.fairlead.admin.v1.ApplicationHealthR\fapplications\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1c\n" +
 	"\tunhealthy\x18\x03 \x01(\rR\tunhealthy\x12:\n" +
-	"\x06status\x18\x04 \x01(\v2\".fairlead.admin.v1.InventoryStatusR\x06status\"\xae\x01\n" +
+	"\x06status\x18\x04 \x01(\v2\".fairlead.admin.v1.InventoryStatusR\x06status\x12-\n" +
+	"\x12unhealthy_accounts\x18\x05 \x03(\tR\x11unhealthyAccounts\"\xae\x01\n" +
 	"\x11ApplicationHealth\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06health\x18\x02 \x01(\tR\x06health\x12\x16\n" +
