@@ -26,6 +26,8 @@ var stateLabels = map[string]string{
 	"to_migrate":    "Waiting for an agent",
 	"unknown":       "Outcome unknown",
 	"warned":        "Succeeded with warning",
+
+	unhealthyApplicationsState: "With failing apps",
 }
 
 // stateLabel returns the display text for the state or outcome of an account, operation or rollout.

@@ -27,7 +27,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	groups := &doctor.GroupsStatus{UnavailableReasons: s.Groups.Problems()}
 	if reason := s.Groups.Breaker.OpenReason(); reason != "" {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason,
-			Fix: `groups reject rollouts while it is open; run "fairlead operations --outcome failed" to find the cause`})
+			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
 	for _, state := range s.Groups.States() {
 		if s.Groups.DescribeFreeze(state.Name) != "" {

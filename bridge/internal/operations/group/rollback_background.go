@@ -36,7 +36,7 @@ func (r *rollbackRequest) reportRecorded() {
 // startRollback returns when the rollback of target is in the journal, has ended or was rejected.
 func (g *Groups) startRollback(ctx context.Context, target *journalRecord,
 	opts RollbackOptions) (RolloutStatus, error) {
-	// The rollback continues if the caller disconnects, so the result, which the audit log records, must not be an error.
+	// The rollback continues if the caller disconnects, so the audit log must not record that as a failure.
 	ctx = context.WithoutCancel(ctx)
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackStartTimeout)
 	defer cancel()
