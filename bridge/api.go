@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/identityapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/migrationapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/operationsapi"
+	"github.com/fairlead/fairlead/bridge/internal/api/pollingapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/statusapi"
 	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
 	"github.com/fairlead/fairlead/bridge/internal/armory"
@@ -158,7 +159,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Ready:          b.statusMonitor.Readiness,
 			Problems:       b.statusMonitor.Problems,
 		},
-		ConnectHandler: handlers,
+		ConnectHandler: b.adaptToCacheMode(handlers),
 		Routes:         append(dynamicAPI.Routes(), armoryAPI.Routes()...),
 		Console: admin.Console{Path: console.PathPrefix, Handler: func(backend admin.ConsoleBackend) http.Handler {
 			return console.New(console.Options{
@@ -176,6 +177,14 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		}},
 		Log: b.log,
 	})
+}
+
+// adaptToCacheMode returns the admin API for the bridge's cache.mode.
+func (b *Bridge) adaptToCacheMode(handlers adminHandlers) adminv1connect.AdminServiceHandler {
+	if b.cfg.Cache.IsPolling() {
+		return pollingapi.Handler{AdminServiceHandler: handlers}
+	}
+	return handlers
 }
 
 // consoleSSOClient returns the console's client of the identity provider, or nil if the console has none.
@@ -231,6 +240,7 @@ func (b *Bridge) newMigrationService() *migration.Service {
 		ListClouddriverAccounts: b.accountScanner.ListAccounts,
 		IsPluginActive:          b.pluginCallTracker.IsPluginConnected,
 		RestoreKubeconfig:       b.accountScanner.RestoreIfReferenced,
+		Polling:                 b.cfg.Cache.IsPolling(),
 		ClustersTable:           b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
 		ApplicationsTable:       b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:                     b.log,

@@ -50,7 +50,9 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	componentCtx, stop := context.WithCancel(runCtx)
 	defer stop()
 	group.Go(func() error { return b.cache.Run(componentCtx) })
-	group.Go(func() error { return b.inventoryIndex.Run(componentCtx) })
+	if !b.cfg.Cache.IsPolling() {
+		group.Go(func() error { return b.inventoryIndex.Run(componentCtx) })
+	}
 	group.Go(func() error { return b.directory.Run(componentCtx) })
 	group.Go(func() error { return b.accountRegistry.Run(componentCtx) })
 	if address := b.cfg.Fiat.URL; address != "" {

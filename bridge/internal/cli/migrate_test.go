@@ -58,7 +58,7 @@ func (f *armoryFixture) checksums() string {
 }
 
 // connectAgent connects an agent in a zone. The agent accepts every assigned account except those in rejected.
-func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
+func (f *armoryFixture) connectAgent(zone string, rejected ...string) *bridgetest.Agent {
 	hello := bridgetest.NewHello("new-" + zone)
 	hello.Agent.Zone = zone
 	a := f.ConnectAgent(hello)
@@ -89,6 +89,7 @@ func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 		_, out := f.Get("/armory/agents")
 		return strings.Contains(out, "new-"+zone)
 	})
+	return a
 }
 
 // expectOutput runs the CLI and checks its exit code and output. The output must not contain credentials.

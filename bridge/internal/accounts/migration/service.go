@@ -41,6 +41,8 @@ type Options struct {
 	Keyring         *identity.Keyring
 	// AllowedServers lists the API servers that kubeconfigs may use. See dynamic.MinifyKubeconfig.
 	AllowedServers []string
+	// Polling is set in polling mode, in which the bridge does not read ApplicationsTable and ClustersTable.
+	Polling bool
 	// ApplicationsTable is Clouddriver's application table, which is used to find the accounts that Clouddriver polls.
 	ApplicationsTable string
 	// ClustersTable is Clouddriver's cluster table, which identifies the polled accounts that have long names.
@@ -123,9 +125,11 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 			return f, err
 		}
 	}
-	if f.CachedAccounts, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable,
-		s.opts.ClustersTable); err != nil {
-		return f, err
+	if !s.opts.Polling {
+		f.CachedAccounts, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable, s.opts.ClustersTable)
+		if err != nil {
+			return f, err
+		}
 	}
 	records, err := s.opts.Store.ActiveWaveAccounts(ctx)
 	if err != nil {

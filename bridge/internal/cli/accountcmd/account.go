@@ -76,10 +76,12 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	output.PrintRow(w, "BRIDGES", output.TruncateList(a.GetBridges()))
 	output.PrintRow(w, "KUBERNETES", a.GetServerVersion())
 	output.PrintRow(w, "NAMESPACES", accounthealth.FormatNamespaceCount(a))
-	if live, pending := a.GetKindsLive(), a.GetKindsPending(); len(live)+len(pending) == 0 &&
-		a.GetState() == "connected" {
+	switch live, pending := a.GetKindsLive(), a.GetKindsPending(); {
+	case a.GetPolling():
+		output.PrintRow(w, "CACHE MODE", "polling (Fairlead does not track kinds or the results of Clouddriver's polls)")
+	case len(live)+len(pending) == 0 && a.GetState() == "connected":
 		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
-	} else {
+	default:
 		output.PrintRow(w, "KINDS LIVE", strings.Join(live, ", "))
 		output.PrintRow(w, "KINDS PENDING", strings.Join(pending, ", "))
 	}

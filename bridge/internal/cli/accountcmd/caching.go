@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -43,13 +44,26 @@ To undo the release, run "fairlead account resume".`,
 				return err
 			}
 			return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-				fmt.Fprintf(w, "Released account %s and deleted %s. To undo, run \"fairlead account resume %s\".\n",
-					args[0], output.Pluralize(int(response.GetRowsDeleted()), "cache row"), shell.Quote(args[0]))
+				fmt.Fprintf(w, "Released account %s%s. To undo, run \"fairlead account resume %s\".\n",
+					args[0], describeDeletedRows(o, c, response.GetRowsDeleted()), shell.Quote(args[0]))
 			})
 		},
 	}
 	release.Flags().BoolVar(&yes, "yes", false, "confirm the release")
 	return release
+}
+
+// describeDeletedRows returns a clause such as " and deleted 3 cache rows". It returns "" in polling mode, in which the
+// bridge has no rows.
+func describeDeletedRows(o *cmdutil.Options, c *cobra.Command, rows uint64) string {
+	if rows == 0 {
+		// The change has succeeded, and the count is correct in both modes, so an error is not reported.
+		status, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetStatus, &adminv1.GetStatusRequest{})
+		if err == nil && status.GetCacheMode() == config.CacheModePolling {
+			return ""
+		}
+	}
+	return " and deleted " + output.Pluralize(int(rows), "cache row")
 }
 
 func resumeCommand(o *cmdutil.Options) *cobra.Command {

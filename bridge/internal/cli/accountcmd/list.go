@@ -123,6 +123,8 @@ func accountCells(a *adminv1.Account, wide bool, now time.Time) []string {
 		kinds = fmt.Sprintf("%d of %d live", len(a.GetKindsLive()), n)
 	} else if failing := accounthealth.FailingKinds(a); len(failing) > 0 {
 		kinds = fmt.Sprintf("%d failing", len(failing))
+	} else if a.GetPolling() && a.GetState() == "connected" {
+		kinds = "polling"
 	}
 	cells := []string{a.GetName(), accounthealth.ForAccount(a).String(), accounthealth.ConnectionStatus(a),
 		a.GetAgent(), lastSeen, a.GetServerVersion(), accounthealth.FormatNamespaceCount(a), kinds}

@@ -147,8 +147,8 @@ func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string) er
 		return err
 	}
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		fmt.Fprintf(w, "Removed account %s and deleted %s. An agent that still declares the account will add it again.\n",
-			name, output.Pluralize(int(response.GetRowsDeleted()), "cache row"))
+		fmt.Fprintf(w, "Removed account %s%s. An agent that still declares the account will add it again.\n",
+			name, describeDeletedRows(o, c, response.GetRowsDeleted()))
 	})
 }
 

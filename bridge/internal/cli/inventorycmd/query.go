@@ -30,7 +30,7 @@ const completenessHelp = `
 
 The data comes from Clouddriver's cache. A bridge loads its index of the cache on first use, and the
 command waits for that. If the result does not cover all accounts, the command prints what it has
-and exits with 1.`
+and exits with 1. The command is not available in polling mode.`
 
 // query holds the flags that all commands have.
 type query struct {

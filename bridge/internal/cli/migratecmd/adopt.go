@@ -29,7 +29,10 @@ the agent. A rollback reactivates the definition.
 The migration stops if an account does not become usable in time, is not fully cached, or has a
 failed operation. To resume after a failure or Ctrl-C, run the same command again. The command then
 checks that all migrated accounts are usable and monitors the last wave again. To continue without
-an unusable account, run "fairlead account deactivate NAME".`
+an unusable account, run "fairlead account deactivate NAME".
+
+In polling mode, an account is usable once its agent reaches the API server. The command does not
+check Clouddriver's polls.`
 
 const adoptExample = `  # Show which accounts can be migrated
   fairlead adopt

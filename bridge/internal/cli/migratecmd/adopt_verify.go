@@ -97,7 +97,8 @@ func (w *adoptRun) findProblems(accounts []string) (problems []accountProblem, e
 }
 
 // notReadyReason returns why an account is not ready, as a phrase to print after the account's name. It returns "" if
-// the account is usable and fully cached.
+// the account is usable and fully cached. Polling mode caches nothing, so the server version is the evidence that the
+// agent reaches the cluster.
 func notReadyReason(a *adminv1.Account) string {
 	switch {
 	case a == nil:
@@ -106,6 +107,10 @@ func notReadyReason(a *adminv1.Account) string {
 		return fmt.Sprintf("is %s: %s", connectionLabel(a), output.OneLine(a.GetProblem()))
 	case a.GetState() != "connected":
 		return "is " + connectionLabel(a)
+	case a.GetPolling() && a.GetServerVersion() == "":
+		return "is connected, but its agent has not reached the API server yet"
+	case a.GetPolling():
+		return ""
 	case len(a.GetKindsPending()) > 0:
 		return "is not fully cached yet; pending kinds: " + output.OneLine(output.TruncateList(a.GetKindsPending()))
 	case len(a.GetKindsLive()) == 0:

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -21,9 +22,9 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of a bridge and a summary of account health",
-		Long: `Show the bridge's version, CA pin, and problems. The output also includes a summary of account
-health and the agents that are connected to this bridge. Run "fairlead agent list" to see the agents
-of all bridges.`,
+		Long: `Show the bridge's version, CA pin, cache mode, and problems. The output also includes a summary of
+account health and the agents that are connected to this bridge. Run "fairlead agent list" to see
+the agents of all bridges.`,
 		Example: `  fairlead status
   fairlead status -o json`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -95,7 +96,12 @@ func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, 
 		key += " (previous: " + output.TruncateList(previous) + ")"
 	}
 	output.PrintRow(w, "ENCRYPTION KEY", key)
-	output.PrintRow(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
+	if s.GetCacheMode() == config.CacheModePolling {
+		output.PrintRow(w, "CACHE MODE", "polling (Clouddriver polls through the agents; no applications, search or resync)")
+	} else {
+		output.PrintRow(w, "CACHE MODE", cmp.Or(s.GetCacheMode(), config.CacheModeSQL))
+		output.PrintRow(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
+	}
 	output.PrintRow(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
 	if len(s.GetProblems()) == 0 {
 		output.PrintRow(w, "PROBLEMS", "none")

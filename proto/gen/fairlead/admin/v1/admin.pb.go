@@ -864,7 +864,9 @@ type Account struct {
 	// When the oldest open session that serves the account started. Unset if no agent is connected.
 	ConnectedSince *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=connected_since,json=connectedSince,proto3" json:"connected_since,omitempty"`
 	// The resources that the agent should cache but cannot list or watch.
-	ListFailures  []*ListFailure `protobuf:"bytes,18,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
+	ListFailures []*ListFailure `protobuf:"bytes,18,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
+	// The bridge runs in polling mode (GetStatusResponse.cache_mode), so kinds_live and kinds_pending are always empty.
+	Polling       bool `protobuf:"varint,19,opt,name=polling,proto3" json:"polling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1023,6 +1025,13 @@ func (x *Account) GetListFailures() []*ListFailure {
 		return x.ListFailures
 	}
 	return nil
+}
+
+func (x *Account) GetPolling() bool {
+	if x != nil {
+		return x.Polling
+	}
+	return false
 }
 
 // ListFailure identifies resources whose cached rows may be out of date.
@@ -11840,7 +11849,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\x91\x06\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xab\x06\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -11863,7 +11872,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06health\x18\x0f \x01(\tR\x06health\x12>\n" +
 	"\x06labels\x18\x10 \x03(\v2&.fairlead.admin.v1.Account.LabelsEntryR\x06labels\x12C\n" +
 	"\x0fconnected_since\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\x0econnectedSince\x12C\n" +
-	"\rlist_failures\x18\x12 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\x1a9\n" +
+	"\rlist_failures\x18\x12 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\x12\x18\n" +
+	"\apolling\x18\x13 \x01(\bR\apolling\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
