@@ -169,6 +169,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 					return dynamic.CheckPlacement(account, zone, b.dynamicAccounts.Agents())
 				},
 				DeckURL:     b.cfg.Deck.URL,
+				Polling:     b.cfg.Cache.IsPolling(),
 				Encrypter:   b.keyring,
 				SSO:         b.consoleSSOClient(),
 				ExternalURL: b.cfg.Admin.ExternalURL,

@@ -53,7 +53,7 @@ type permission struct{ Name, Roles string }
 func (c *Console) handleAccount(req *pageRequest) error {
 	name := req.PathValue("name")
 	r, err := c.api.GetAccount(req.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: name}))
-	if connect.CodeOf(err) == connect.CodeNotFound && actionSuccessMessage(req, name) != "" {
+	if connect.CodeOf(err) == connect.CodeNotFound && c.actionSuccessMessage(req, name) != "" {
 		// The user's last action succeeded but removed the account's page, so show the success message on the account
 		// list. For example, after a released account is resumed, it has no page until its agent reconnects.
 		http.Redirect(req.w, req.Request, pagePath("accounts")+"?"+req.URL.Query().Encode(), http.StatusSeeOther)
@@ -71,7 +71,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 	p.parseDeclaration(r.Msg.GetDeclaration())
 	p.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
 		"problems":     loadInto(&problems, c.api.ListGroupProblems, &adminv1.ListGroupProblemsRequest{Account: name}),
-		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest(name)),
+		"applications": c.loadUnhealthyApplications(&applications, name),
 		"agents": func(ctx context.Context) error {
 			r, err := c.api.ListAgents(ctx, connect.NewRequest(&adminv1.ListAgentsRequest{}))
 			if err == nil {
@@ -113,13 +113,13 @@ func (c *Console) handleAccount(req *pageRequest) error {
 		},
 	})
 	p.Attention = attention{rolloutAttention(problems, p.LoadErrors["problems"]),
-		applicationAttention(applications, name, p.LoadErrors["applications"])}
-	if !p.CanViewApplications {
+		c.applicationSection(applications, name, p.LoadErrors["applications"])}
+	if !p.CanViewApplications && !c.opts.Polling {
 		p.Attention[1].Warning = "Application health is available only for the accounts that you manage."
 	}
-	p.Actions = availableActions(req.user, &p)
+	p.Actions = c.availableActions(req.user, &p)
 	return c.render(req, http.StatusOK, "account",
-		page{Title: name, ActiveTab: "accounts", SuccessMessage: actionSuccessMessage(req, name), Body: p})
+		page{Title: name, ActiveTab: "accounts", SuccessMessage: c.actionSuccessMessage(req, name), Body: p})
 }
 
 // parseDeclaration fills in the page from the agent's JSON declaration of the account.

@@ -134,12 +134,12 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 	}
 	var applications *adminv1.ListApplicationHealthResponse
 	failed := loadSections(req.Context(), map[string]func(context.Context) error{
-		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest("")),
+		"applications": c.loadUnhealthyApplications(&applications, ""),
 	})
 	all = withApplicationHealth(all, applications)
 	p := accountsPage{table: req.newTable(), HealthFilterOptions: healthFilters(),
 		CanAddAccounts:     canAddAccounts(req.user),
-		ApplicationWarning: applicationAttention(applications, "", failed["applications"]).Warning}
+		ApplicationWarning: c.applicationSection(applications, "", failed["applications"]).Warning}
 	if state := p.QueryParam("state"); state != "" && state != "unwell" && !slices.Contains(p.HealthFilterOptions,
 		state) {
 		// Older links filter by the API's state, such as "stale".
@@ -153,7 +153,8 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 	sortAccounts(matching, p.QueryParam("sort"))
 	p.Accounts = limitRows(&p.table, matching, len(all))
 	return c.render(req, http.StatusOK, "accounts",
-		page{Title: "Accounts", ActiveTab: "accounts", SuccessMessage: actionSuccessMessage(req, p.QueryParam("account")), Body: p})
+		page{Title: "Accounts", ActiveTab: "accounts", Body: p,
+			SuccessMessage: c.actionSuccessMessage(req, p.QueryParam("account"))})
 }
 
 // healthFilters returns the state filters that partition the accounts, the most severe first.

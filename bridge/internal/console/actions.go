@@ -210,8 +210,8 @@ func dynamicAccountAction(change string) func(context.Context, adminv1connect.Ad
 }
 
 // availableActions returns the actions that apply to an account and that the user is allowed to run.
-func availableActions(user identity.Identity, p *accountPage) (list []accountAction) {
-	for _, act := range accountActions {
+func (c *Console) availableActions(user identity.Identity, p *accountPage) (list []accountAction) {
+	for _, act := range c.actions {
 		switch {
 		case !user.CanManage(p.GetName()), p.GetState() == "refused",
 			len(act.allowedStates) > 0 && !slices.Contains(act.allowedStates, p.GetState()),
@@ -239,16 +239,16 @@ func (c confirmPage) Prompt() string {
 }
 
 // findAction returns the action named in the request path.
-func findAction(req *pageRequest) (accountAction, error) {
-	i := slices.IndexFunc(accountActions, func(a accountAction) bool { return a.Verb == req.PathValue("action") })
+func (c *Console) findAction(req *pageRequest) (accountAction, error) {
+	i := slices.IndexFunc(c.actions, func(a accountAction) bool { return a.Verb == req.PathValue("action") })
 	if i < 0 {
 		return accountAction{}, connect.NewError(connect.CodeNotFound, errors.New("this page does not exist"))
 	}
-	return accountActions[i], nil
+	return c.actions[i], nil
 }
 
 func (c *Console) handleConfirm(req *pageRequest) error {
-	act, err := findAction(req)
+	act, err := c.findAction(req)
 	if err != nil {
 		return err
 	}
@@ -261,7 +261,7 @@ func (c *Console) renderConfirm(req *pageRequest, status int, prompt confirmPage
 }
 
 func (c *Console) handleAction(req *pageRequest) error {
-	act, err := findAction(req)
+	act, err := c.findAction(req)
 	if err != nil {
 		return err
 	}
@@ -282,14 +282,14 @@ func (c *Console) handleAction(req *pageRequest) error {
 
 // actionSuccessMessage returns the success message for the action that the query string names. Anyone can craft a URL,
 // so the query string only selects a predefined message and cannot supply its text.
-func actionSuccessMessage(req *pageRequest, account string) string {
+func (c *Console) actionSuccessMessage(req *pageRequest, account string) string {
 	query := req.URL.Query()
-	i := slices.IndexFunc(accountActions, func(a accountAction) bool { return a.Verb == query.Get("done") })
+	i := slices.IndexFunc(c.actions, func(a accountAction) bool { return a.Verb == query.Get("done") })
 	n, err := strconv.Atoi(query.Get("n"))
 	if i < 0 || err != nil {
 		return ""
 	}
-	message := accountActions[i].SuccessMessage
+	message := c.actions[i].SuccessMessage
 	if strings.Contains(message, "%d") {
 		message = fmt.Sprintf(message, n)
 	}

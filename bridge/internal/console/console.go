@@ -56,6 +56,8 @@ type Options struct {
 	Log           *slog.Logger
 	// DeckURL is the address of Deck. It may be empty.
 	DeckURL string
+	// Polling is set if the bridge runs in polling mode.
+	Polling bool
 	// SSO logs users in with an identity provider, which redirects them to ExternalURL. It is nil if that is disabled.
 	SSO         *sso.Client
 	ExternalURL string
@@ -68,6 +70,7 @@ type Console struct {
 	api           adminv1connect.AdminServiceClient
 	pageTemplates map[string]*template.Template
 	assets        assets
+	actions       []accountAction
 	// cachedAccounts is the most recent list of all accounts.
 	cachedAccounts atomic.Pointer[accountsSnapshot]
 	refreshes      refreshCache
@@ -77,12 +80,13 @@ type Console struct {
 func New(opts Options, backend admin.ConsoleBackend) *Console {
 	c := &Console{opts: opts, backend: backend, api: backend.API(), pageTemplates: map[string]*template.Template{}}
 	c.assets = newAssets(embeddedFiles)
+	c.actions = accountActionsForMode(opts.Polling)
 	names, _ := fs.Glob(embeddedFiles, "templates/*.html")
 	for _, name := range names {
 		name = strings.TrimSuffix(strings.TrimPrefix(name, "templates/"), ".html")
 		if name != "layout" && name != "partials" {
 			c.pageTemplates[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).
-				Funcs(inventoryFuncs).ParseFS(embeddedFiles, "templates/shared/*.html",
+				Funcs(inventoryFuncs).Funcs(c.cacheModeFuncs()).ParseFS(embeddedFiles, "templates/shared/*.html",
 				"templates/layout.html", "templates/partials.html", "templates/"+name+".html"))
 		}
 	}
@@ -124,10 +128,10 @@ func (c *Console) routes() map[string]func(*pageRequest) error {
 		"POST accounts/{name}/{action}": c.handleAction,
 		"GET operations":                c.handleOperations,
 		"GET operations/{id}":           c.handleOperation,
-		"GET applications":              c.handleApplications,
-		"GET applications/{name}":       c.handleApplication,
-		"GET search":                    c.handleSearch,
-		"GET resources/{path...}":       c.handleResource,
+		"GET applications":              c.requireCache("Applications", "applications", c.handleApplications),
+		"GET applications/{name}":       c.requireCache("Applications", "applications", c.handleApplication),
+		"GET search":                    c.requireCache("Search", "", c.handleSearch),
+		"GET resources/{path...}":       c.requireCache("Applications", "applications", c.handleResource),
 		"GET groups":                    c.handleGroups,
 		"GET groups/{name}":             c.handleGroup,
 		"GET rollouts":                  c.handleRollouts,

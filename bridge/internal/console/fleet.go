@@ -155,7 +155,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		"agents":       loadInto(&agents, c.api.ListAgents, &adminv1.ListAgentsRequest{}),
 		"activity":     loadInto(&activity, c.api.GetActivity, &adminv1.GetActivityRequest{}),
 		"problems":     loadInto(&problems, c.api.ListGroupProblems, &adminv1.ListGroupProblemsRequest{}),
-		"applications": loadInto(&applications, c.api.ListApplicationHealth, unhealthyApplicationsRequest("")),
+		"applications": c.loadUnhealthyApplications(&applications, ""),
 		"rollouts": loadInto(&rollouts, c.api.ListRollouts,
 			&adminv1.ListRolloutsRequest{AllGroups: true, Limit: maxRecentRollouts}),
 		"audit": loadInto(&audit, c.api.ListAudit,
@@ -164,7 +164,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 			&adminv1.ListOperationsRequest{Mutations: true, Limit: maxChangeCandidates, SinceSeconds: period}),
 	})
 	accounts = withApplicationHealth(accounts, applications)
-	unhealthyApplications := applicationAttention(applications, "", failed["applications"])
+	unhealthyApplications := c.applicationSection(applications, "", failed["applications"])
 	f := fleetPage{
 		Attention: append(attention{
 			bridgeAttention(status.GetBridges(), failed["bridges"]),
@@ -183,7 +183,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		LoadErrors:     failed,
 	}
 	if activity != nil {
-		f.Charts = []chart{cacheLagChart(activity.GetMinutes()), operationsChart(activity.GetMinutes())}
+		f.Charts = c.fleetCharts(activity.GetMinutes())
 	}
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }

@@ -1,0 +1,50 @@
+package console_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+)
+
+func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	c := bridgetest.NewConfig(t, d.DSN)
+	c.Cache.Mode, c.Deck.URL = config.CacheModePolling, "https://deck.example.com"
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	f.WaitForReady()
+	f.connectAgent("agent-1", "v1.0.0", nil, "prod-eu", "prod-us", "staging", "edge-1", "edge-2")
+
+	for role, accounts := range map[string]string{"viewer": "", "account-manager": "edge-*", "operator": ""} {
+		user := f.logIn(f.createToken(role, accounts))
+		user.expectGet("/console/", http.StatusOK, `class="overview good"`, "Polling mode", "!Failed to load")
+		user.expectGet("/console/accounts/prod-eu", http.StatusOK, "No issues with the agent", "!Application health is available")
+		for _, path := range []string{"applications", "applications/shop", "search", "search?q=nginx",
+			"resources/prod-eu/shop/pod/web-1"} {
+			user.expectGet("/console/"+path, http.StatusOK, "not available in polling mode", "cache.mode")
+		}
+	}
+
+	b := f.startBrowser(f.adminToken())
+	b.expectVisible("#headline", "All 5 accounts are healthy", "Polling mode", "does not check application health",
+		"!No rollout or application")
+	b.expectVisible("body", "Cache mode: polling", "!Cache lag")
+	b.inspect("polling-fleet")
+	b.clickAndLoad("#cache-mode a")
+	b.expectVisible("main", "Applications", "not available in polling mode", "SQL cache")
+	b.inspect("polling-applications")
+	b.open("/console/accounts")
+	b.expectVisible("main", "does not cover applications", "!Kinds synced", "!Failed to load")
+	b.inspect("polling-accounts")
+	b.open("/console/accounts/prod-eu")
+	b.expectVisible("main", "Polling mode", "Pause", "!Resync", "!Cached kinds", "!View applications")
+	b.inspect("polling-account")
+
+	// Real problems still change the color.
+	operator := f.logIn(f.adminToken())
+	operator.expectPost("/console/accounts/prod-eu/pause", "", http.StatusOK, "Polling is paused.")
+	operator.expectGet("/console/", http.StatusOK, "Needs attention", "Polling mode", `!class="overview good"`)
+	operator.expectPost("/console/accounts/staging/release", "", http.StatusOK, "Account released.", "!rows deleted")
+}
