@@ -145,7 +145,7 @@ func checkAuditPage(f *fixture, u administrationUsers) {
 	u.expectVisible("#audit", "Unfreeze prod-* Succeeded", "Save group prod-eu-all", "!account.unfreeze")
 	u.inspect("audit")
 	u.do(chromedp.Click(chromedp.ID("failed")))
-	u.waitFor(`document.querySelectorAll("#audit tbody tr").length === 2`)
+	u.waitFor(`document.querySelectorAll("#audit tbody tr").length === 6`)
 	u.expectVisible("#audit", "Denied", "account-manager", "viewer", "!Succeeded", "!permission_denied")
 
 	var rows []string

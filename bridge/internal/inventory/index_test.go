@@ -188,8 +188,8 @@ func TestIndex_ReportsDatabaseOutage(t *testing.T) {
 func TestIndex_FindsAccountsWithOnlyPodsOfAnApplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cache := &fakeCache{}
-		cache.put(t, "a", crashingPod("Running", ""))
-		cache.put(t, "b", crashingPod("Succeeded", ""))
+		cache.put(t, "a", crashingPod("Running", customOwner))
+		cache.put(t, "b", crashingPod("Succeeded", customOwner))
 		x := startIndex(t, cache, 0)
 		describeView(t, x)
 		if got := x.AccountsWith("web"); len(got) != 1 || got[0] != "a" {
