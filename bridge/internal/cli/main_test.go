@@ -95,7 +95,8 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 		}
 	}
 
-	expectSuccess("status", "test-bridge", "sha256:", "CACHE MODE      sql", "PROBLEMS        none", "No agent is connected to this bridge")
+	expectSuccess("status", "test-bridge", "sha256:", "CACHE MODE      sql", "PROBLEMS        none",
+		"No agent is connected to this bridge")
 	var status struct{ Bridge, CaPin string }
 	if err := json.Unmarshal([]byte(expectSuccess("status -o json")), &status); err != nil ||
 		status.Bridge != "test-bridge" || status.CaPin == "" {

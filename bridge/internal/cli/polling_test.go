@@ -55,8 +55,9 @@ func TestPollingMode_ExplainsWhatItLacks(t *testing.T) {
 	}
 
 	// Reflection also finds the procedures that are added later.
+	service := reflect.TypeFor[adminv1connect.AdminServiceHandler]()
 	for method := range reflect.TypeFor[*viewsapi.ApplicationsHandler]().Methods() {
-		if _, isProcedure := reflect.TypeFor[adminv1connect.AdminServiceHandler]().MethodByName(method.Name); !isProcedure {
+		if _, isProcedure := service.MethodByName(method.Name); !isProcedure {
 			continue
 		}
 		_, body := f.Post("/"+adminv1connect.AdminServiceName+"/"+method.Name, "{}")
@@ -82,7 +83,8 @@ func TestPollingMode_AdoptWaitsForAPIServerInsteadOfCache(t *testing.T) {
 	agent := f.connectAgent("eu")
 	const apply = "adopt --apply --wave 100% --watch 0s --wait "
 	f.expectOutput(cmdutil.ExitFailed, apply+"0s", "2 of 2 accounts are not usable")
-	f.waitForOutput(apply+"0s", "own-1 is connected, but its agent has not reached the API server yet own-2 is connected")
+	f.waitForOutput(apply+"0s",
+		"own-1 is connected, but its agent has not reached the API server yet own-2 is connected")
 
 	for _, name := range []string{"own-1", "own-2"} {
 		agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{

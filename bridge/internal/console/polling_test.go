@@ -20,7 +20,8 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	for role, accounts := range map[string]string{"viewer": "", "account-manager": "edge-*", "operator": ""} {
 		user := f.logIn(f.createToken(role, accounts))
 		user.expectGet("/console/", http.StatusOK, `class="overview good"`, "Polling mode", "!Failed to load")
-		user.expectGet("/console/accounts/prod-eu", http.StatusOK, "No issues with the agent", "!Application health is available")
+		user.expectGet("/console/accounts/prod-eu", http.StatusOK, "No issues with the agent",
+			"!Application health is available")
 		for _, path := range []string{"applications", "applications/shop", "search", "search?q=nginx",
 			"resources/prod-eu/shop/pod/web-1"} {
 			user.expectGet("/console/"+path, http.StatusOK, "not available in polling mode", "cache.mode")

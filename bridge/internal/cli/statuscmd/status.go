@@ -97,7 +97,8 @@ func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, 
 	}
 	output.PrintRow(w, "ENCRYPTION KEY", key)
 	if s.GetCacheMode() == config.CacheModePolling {
-		output.PrintRow(w, "CACHE MODE", "polling (Clouddriver polls through the agents; no applications, search or resync)")
+		output.PrintRow(w, "CACHE MODE",
+			"polling (Clouddriver polls through the agents; no applications, search or resync)")
 	} else {
 		output.PrintRow(w, "CACHE MODE", cmp.Or(s.GetCacheMode(), config.CacheModeSQL))
 		output.PrintRow(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
