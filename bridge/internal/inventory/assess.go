@@ -24,7 +24,8 @@ const (
 	Progressing
 	// Stale means that the cached data may be outdated.
 	Stale
-	// Unknown applies only to applications that have no workloads or are not completely indexed.
+	// Unknown applies only to applications that have no workloads or are not completely indexed, and to the CronJobs of
+	// a partial account.
 	Unknown
 	// Healthy means that a resource has reached the state that its spec describes.
 	Healthy
@@ -72,6 +73,8 @@ type Account struct {
 	Name string
 	// CheckedAt is when the resources were last compared with the cache.
 	CheckedAt time.Time
+	// IsPartial is true if some of the cached resources are missing. The index has no partial accounts.
+	IsPartial bool
 	table     *table
 }
 
@@ -169,6 +172,9 @@ func (a *AssessedAccount) item(i int32) Item {
 		}
 		item.Reason = reason
 	}
+	if item.Health == Unknown {
+		item.Reason = "the Jobs of this CronJob are not loaded"
+	}
 	return item
 }
 
@@ -176,7 +182,11 @@ func (a *AssessedAccount) health(i int32) Health {
 	if a.staleReason(i) != "" {
 		return Stale
 	}
-	return a.cachedHealth(i)
+	h := a.cachedHealth(i)
+	if h == Healthy && a.IsPartial && a.table.records[i].kind() == kindCronJob {
+		return Unknown
+	}
+	return h
 }
 
 func (a *AssessedAccount) staleReason(i int32) string {
@@ -184,23 +194,48 @@ func (a *AssessedAccount) staleReason(i int32) string {
 		return a.staleness.Reason
 	}
 	r := &a.table.records[i]
-	for _, f := range a.staleness.ListFailures {
-		if (f.GetType() == "" || f.GetType() == string(r.kind())) &&
-			(f.GetNamespace() == "" || f.GetNamespace() == a.table.text(r.namespace)) {
-			return "the agent cannot list this kind in this namespace"
-		}
+	switch {
+	case a.cannotList(r.kind(), r.namespace):
+		return "the agent cannot list this kind in this namespace"
+	case r.kind() != kindCronJob: // Other workloads have a status that summarizes their pods.
+	case a.cannotList(kindJob, r.namespace):
+		return "the agent cannot list Jobs in this namespace"
+	case a.cannotList(kindPod, r.namespace) && a.cachedHealth(i) != Failed:
+		return "the agent cannot list pods in this namespace"
 	}
 	return ""
+}
+
+func (a *AssessedAccount) cannotList(kind cats.Type, namespace textID) bool {
+	return slices.ContainsFunc(a.staleness.ListFailures, func(f *linkv1.ListFailure) bool {
+		return (f.GetType() == "" || f.GetType() == string(kind)) &&
+			(f.GetNamespace() == "" || f.GetNamespace() == a.table.text(namespace))
+	})
+}
+
+// unhealthyJob returns the Job that makes a CronJob unhealthy, or none. It considers the newest finished Job and all
+// unfinished Jobs, so a running Job does not hide a failure, and a success does not hide a Job that is stuck.
+func (a *AssessedAccount) unhealthyJob(r *record) int32 {
+	if r.kind() != kindCronJob {
+		return none
+	}
+	worst := r.cause
+	for job := r.nextJob; job != none; job = a.table.records[job].nextJob {
+		if worst == none || a.cachedHealth(job) < a.cachedHealth(worst) {
+			worst = job
+		}
+	}
+	if worst == none || !a.cachedHealth(worst).IsUnhealthy() {
+		return none
+	}
+	return worst
 }
 
 // cachedHealth returns the health according to the cached rows.
 func (a *AssessedAccount) cachedHealth(i int32) Health {
 	r := &a.table.records[i]
-	if r.kind() == kindCronJob && r.cause != none {
-		if h := a.cachedHealth(r.cause); h.IsUnhealthy() {
-			return h
-		}
-		return Healthy
+	if job := a.unhealthyJob(r); job != none {
+		return a.cachedHealth(job)
 	}
 	switch {
 	case r.is(health.Failed) || a.failAfterSuffix(i) != "":
@@ -213,11 +248,14 @@ func (a *AssessedAccount) cachedHealth(i int32) Health {
 	return Progressing
 }
 
-// isDegraded reports whether a resource is blocked or overdue. A Job can run for any time, and a pause is intentional.
+// isDegraded reports whether a resource is blocked or overdue. A pause is intentional.
 func (a *AssessedAccount) isDegraded(r *record) bool {
 	return r.is(health.Progressing) &&
-		(r.has(flagBlocked) || a.age(r) > progressTimeout && r.kind() != kindJob && !r.has(flagPaused))
+		(r.has(flagBlocked) || a.age(r) > progressTimeout && !r.isActiveJob() && !r.has(flagPaused))
 }
+
+// isActiveJob reports whether r is a Job that may take any time. Only its pods can be overdue.
+func (r *record) isActiveJob() bool { return r.kind() == kindJob && !r.has(flagInactive) }
 
 // age returns how long a resource has been in its state. The clock stops for a stale account, because its resources
 // may have recovered.
@@ -250,20 +288,19 @@ func (a *AssessedAccount) cachedReason(i int32) string {
 		return ""
 	}
 	r := &t.records[i]
+	if job := a.unhealthyJob(r); job != none {
+		return fmt.Sprintf("%s %q: %s", t.records[job].kind(), t.text(t.records[job].name), a.cachedReason(job))
+	}
 	reason := t.text(r.reason)
-	if r.cause != none {
+	if r.cause != none && r.kind() != kindCronJob {
 		cause := &t.records[r.cause]
-		detail := t.text(cause.reason)
-		if r.kind() == kindCronJob {
-			detail = a.cachedReason(r.cause)
-		}
 		if reason != "" {
 			reason += "; "
 		}
-		reason += fmt.Sprintf("%s %q: %s", cause.kind(), t.text(cause.name), detail)
+		reason += fmt.Sprintf("%s %q: %s", cause.kind(), t.text(cause.name), t.text(cause.reason))
 		r = cause
 	}
-	if h == Degraded && !r.has(flagBlocked) && r.kind() != kindJob {
+	if h == Degraded && !r.has(flagBlocked) {
 		reason += fmt.Sprintf("; no progress for more than %.0f minutes", progressTimeout.Minutes())
 	}
 	return reason + a.failAfterSuffix(i)

@@ -11,5 +11,5 @@
 //   - A resource whose data may be outdated is Stale, never Healthy.
 //
 // In reading order: resource.go decodes a row, table.go stores an account, and assess.go decides health. index.go,
-// refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query it.
+// priority.go, refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query it.
 package inventory

@@ -20,6 +20,8 @@ const (
 	idleTTL = 30 * time.Minute
 	// viewTimeout is how long View waits for missing or newer data.
 	viewTimeout = 500 * time.Millisecond
+	// emptyViewTimeout is how long View waits if it would otherwise return no account.
+	emptyViewTimeout = 800 * time.Millisecond
 	// refreshInterval is the time between two passes over all accounts if there are no requests.
 	refreshInterval = 30 * time.Second
 	// restFactor is the least time between two passes, as a multiple of the work of the first. That time is at most
@@ -27,10 +29,8 @@ const (
 	restFactor = 5
 	// maxQuickPassWork is the work of a pass up to which each request waits for a new pass.
 	maxQuickPassWork = 50 * time.Millisecond
-	// maxPriorityAccounts limits the accounts that are refreshed ahead of their turn.
-	maxPriorityAccounts = 1000
-	queryTimeout        = 30 * time.Second
-	retryDelay          = time.Second
+	queryTimeout     = 30 * time.Second
+	retryDelay       = time.Second
 )
 
 // Cache reads Clouddriver's cache tables.
@@ -70,7 +70,9 @@ type Index struct {
 	entries  []*entry
 	listedAt time.Time
 	usedAt   time.Time
+	// priority holds the accounts to refresh first, and wanted the selections to load first. See priority.go.
 	priority []string
+	wanted   []Selection
 	// isQuick is true if the last pass was so cheap that a request can wait for another pass.
 	isQuick bool
 	// hasFailed is true from a failed query until the end of the next pass without one.
@@ -104,6 +106,8 @@ type Selection struct {
 	Accounts []string
 	// Allows restricts the selection, if it is not nil.
 	Allows func(account string) bool
+	// Likely holds the sorted names of the accounts that probably have results. They are loaded first.
+	Likely []string
 }
 
 // View holds the selected accounts that are indexed, and counts the others.
@@ -127,11 +131,11 @@ func (v View) IsLoading() bool { return !v.IsListed || v.Pending > 0 }
 func (v View) IsComplete() bool { return !v.IsLoading() && v.Omitted == 0 && !v.HasFailed }
 
 // View returns the selected accounts, and makes the index load or refresh them. It waits for at most viewTimeout: for
-// accounts that are not loaded, and for a refresh if that is cheap.
+// accounts that are not loaded, and for a refresh if that is cheap. It waits longer for the first account.
 func (x *Index) View(ctx context.Context, s Selection) View {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, emptyViewTimeout)
 	defer cancel()
-	start := time.Now()
+	start, timeout, isLate := time.Now(), time.After(viewTimeout), false
 	x.request(s, start)
 	for {
 		x.mu.Lock()
@@ -140,8 +144,15 @@ func (x *Index) View(ctx context.Context, s Selection) View {
 		if isSettled {
 			return x.snapshot(s)
 		}
+		if isLate {
+			if v := x.snapshot(s); len(v.Accounts) > 0 || !v.IsLoading() || v.HasFailed {
+				return v
+			}
+		}
 		select {
 		case <-changed:
+		case <-timeout:
+			isLate = true
 		case <-ctx.Done():
 			return x.snapshot(s)
 		}
@@ -156,24 +167,6 @@ func (x *Index) AccountsWith(application string) (names []string) {
 		}
 	}
 	return names
-}
-
-// request records a use of the index, and wakes Run. The accounts of the newest request come first.
-func (x *Index) request(s Selection, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.usedAt = now
-	if len(s.Accounts) <= maxPriorityAccounts {
-		older := slices.DeleteFunc(x.priority, func(account string) bool {
-			_, found := slices.BinarySearch(s.Accounts, account)
-			return found
-		})
-		x.priority = slices.Concat(s.Accounts, older[:min(len(older), maxPriorityAccounts-len(s.Accounts))])
-	}
-	select {
-	case x.wake <- struct{}{}:
-	default:
-	}
 }
 
 // isSettled reports whether a request that began at start has no reason to wait. The caller must hold x.mu.
@@ -233,13 +226,16 @@ func (x *Index) Run(ctx context.Context) error {
 		case <-x.wake:
 		}
 		for ctx.Err() == nil && time.Since(x.lastUse()) < idleTTL {
-			start, previousWork := time.Now(), x.pacer.totalWork
+			start, previousWork, isFirst := time.Now(), x.pacer.totalWork, x.listedAt.IsZero()
 			succeeded := x.runPass(ctx)
 			work := x.pacer.totalWork - previousWork
 			x.update(func() { x.isQuick, x.hasFailed = work <= maxQuickPassWork, !succeeded })
+			if isFirst && succeeded && !x.isQuick {
+				continue // The accounts that were loaded first are already old, and a comparison is much cheaper.
+			}
 			x.rest(ctx, start, min(restFactor*work, refreshInterval))
 		}
-		x.update(func() { x.entries, x.listedAt, x.bytes = nil, time.Time{}, 0 })
+		x.update(func() { x.entries, x.wanted, x.listedAt, x.bytes = nil, nil, time.Time{}, 0 })
 	}
 }
 
@@ -249,8 +245,8 @@ func (x *Index) lastUse() time.Time {
 	return x.usedAt
 }
 
-// runPass refreshes all accounts, and reports whether it succeeded. Priority accounts get every other turn, so that
-// they cannot starve the others.
+// runPass refreshes all accounts, and reports whether it succeeded. Requested accounts that are not loaded yet come
+// first. Refreshes of priority accounts get only every other turn, so that they cannot starve the others.
 func (x *Index) runPass(ctx context.Context) bool {
 	if !x.check(ctx, x.listAccounts(ctx)) {
 		return false
@@ -260,7 +256,10 @@ func (x *Index) runPass(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		x.refreshPriority(ctx)
+		for hasWanted := true; hasWanted && ctx.Err() == nil; {
+			hasWanted = x.loadWanted(ctx)
+			x.refreshPriority(ctx)
+		}
 		batch = slices.DeleteFunc(slices.Clone(batch), func(e *entry) bool { return e.CheckedAt.After(x.listedAt) })
 		succeeded = x.check(ctx, x.refresh(ctx, batch)) && succeeded
 	}
@@ -288,23 +287,6 @@ func (x *Index) rest(ctx context.Context, passStart time.Time, minDelay time.Dur
 		case <-time.After(delay):
 		}
 	}
-}
-
-// refreshPriority refreshes one batch of priority accounts, and reports whether there were any.
-func (x *Index) refreshPriority(ctx context.Context) bool {
-	x.mu.Lock()
-	n := min(len(x.priority), accountsPerBatch)
-	names := slices.Clone(x.priority[:n])
-	x.priority = x.priority[n:]
-	x.mu.Unlock()
-	var batch []*entry
-	for _, name := range names {
-		if e := x.findEntry(name); e != nil {
-			batch = append(batch, e)
-		}
-	}
-	x.check(ctx, x.refresh(ctx, batch))
-	return n > 0
 }
 
 func (x *Index) findEntry(account string) *entry {

@@ -98,14 +98,19 @@ func TestIndex_YieldsToWriter(t *testing.T) {
 			cache := newSlowCache(t, writeAge)
 			x, start := startIndex(t, cache, 0), time.Now()
 			view := x.View(t.Context(), Selection{})
-			if time.Since(start) != viewTimeout || !view.IsLoading() || view.Pending+len(view.Accounts) != 200 {
+			if time.Since(start) > emptyViewTimeout || share == idleShare && len(view.Accounts) == 0 ||
+				!view.IsLoading() || view.Pending+len(view.Accounts) != 200 {
 				t.Fatalf("the first view took %s, and has %d accounts and %d pending", time.Since(start),
 					len(view.Accounts), view.Pending)
 			}
 			for !view.IsComplete() {
 				view = x.View(t.Context(), Selection{})
 			}
-			if got := (6*time.Second - maxCredit).Seconds() / time.Since(start).Seconds(); got > 1.1*share ||
+			credit := maxCredit
+			if share == busyShare {
+				credit = maxBusyCredit
+			}
+			if got := (6*time.Second - credit).Seconds() / time.Since(start).Seconds(); got > 1.1*share ||
 				got < 0.9*share {
 				t.Errorf("the index worked for %.3f of the time, want %.3f", got, share)
 			}

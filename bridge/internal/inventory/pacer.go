@@ -10,10 +10,12 @@ import (
 const (
 	// idleShare and busyShare are the shares of the time in which the index may work, including the time that it waits
 	// for the database. busyShare applies while the cache writer is busy.
-	idleShare = 1.0 / 2
+	idleShare = 9.0 / 10
 	busyShare = 1.0 / 12
 	// maxCredit is how long the index may work without a pause. A small fleet therefore never waits for the pacer.
 	maxCredit = 750 * time.Millisecond
+	// maxBusyCredit applies instead while the writer is busy. It is enough for the first accounts of a page.
+	maxBusyCredit = 300 * time.Millisecond
 	// The writer counts as busy for busyTTL after a write was older than maxWriteAge, or after it committed more than
 	// maxRowsPerSecond.
 	maxWriteAge      = 100 * time.Millisecond
@@ -60,20 +62,21 @@ func (p *pacer) run(ctx context.Context, step func(context.Context) error) error
 
 // refill adds the credit that has accrued, and returns the current share.
 func (p *pacer) refill() float64 {
-	now, share := time.Now(), idleShare
+	now, share, limit := time.Now(), idleShare, maxCredit
 	if p.isWriterBusy(now) {
-		share = busyShare
+		share, limit = busyShare, maxBusyCredit
 	}
-	p.credit = min(p.credit+time.Duration(float64(min(now.Sub(p.updatedAt), time.Hour))*share), maxCredit)
+	p.credit = min(p.credit+time.Duration(float64(min(now.Sub(p.updatedAt), time.Hour))*share), limit)
 	p.updatedAt = now
 	return share
 }
 
 func (p *pacer) isWriterBusy(now time.Time) bool {
-	isBusy := p.writer.OldestWriteAge() > maxWriteAge
-	if elapsed := now.Sub(p.sampledAt); elapsed >= time.Second {
-		rows, _ := p.writer.CommittedTotals()
-		isBusy = isBusy || float64(rows-p.sampledRows) > maxRowsPerSecond*elapsed.Seconds()
+	rows, _ := p.writer.CommittedTotals()
+	elapsed := now.Sub(p.sampledAt)
+	isBusy := p.writer.OldestWriteAge() > maxWriteAge ||
+		float64(rows-p.sampledRows) > maxRowsPerSecond*max(elapsed.Seconds(), 1)
+	if elapsed >= time.Second {
 		p.sampledRows, p.sampledAt = rows, now
 	}
 	if isBusy {

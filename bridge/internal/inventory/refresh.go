@@ -13,7 +13,7 @@ import (
 const (
 	accountsPerBatch = 25
 	// maxBatchRows limits the rows of the accounts that are loaded together. A larger account is loaded alone.
-	maxBatchRows = 5000
+	maxBatchRows = 1000
 	// maxAccountRows limits the rows of one account, because loading needs several times the memory of the result.
 	maxAccountRows = 100_000
 	// rowsPerStep is the number of bodies that are read between two pauses.
@@ -118,6 +118,8 @@ func (x *Index) refresh(ctx context.Context, batch []*entry) error {
 			x.setTable(e, nil, start)
 		}
 	})
+	// Load small accounts first, so that a waiting request gets as many accounts as possible.
+	slices.SortStableFunc(pending, func(a, b *reload) int { return a.rowCount() - b.rowCount() })
 	for len(pending) > 0 {
 		n, rows := 1, pending[0].rowCount()
 		for ; n < len(pending) && rows+pending[n].rowCount() <= maxBatchRows; n++ {

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -75,6 +76,8 @@ const (
 	flagPaused
 	// flagScaledDown marks a ReplicaSet that neither has nor wants pods.
 	flagScaledDown
+	// flagInactive marks an unfinished Job without a pending or running pod.
+	flagInactive
 )
 
 // Images returns the distinct images in the resource's spec. Those of init containers come last.
@@ -188,6 +191,7 @@ type Manifest struct {
 		DesiredNumberScheduled uint32            `json:"desiredNumberScheduled"`
 		UpdatedNumberScheduled uint32            `json:"updatedNumberScheduled"`
 		NumberReady            uint32            `json:"numberReady"`
+		Active                 uint32            `json:"active"`
 		Succeeded              uint32            `json:"succeeded"`
 		Conditions             []Condition       `json:"conditions"`
 		ContainerStatuses      []ContainerStatus `json:"containerStatuses"`
@@ -299,6 +303,17 @@ func (r *Resource) readWorkloadStatus(m *Manifest) {
 		r.setFlag(flagUpdating, s.UpdatedNumberScheduled < s.DesiredNumberScheduled)
 	case kindJob:
 		r.Ready, r.Desired = s.Succeeded, countOrOne(m.Spec.Completions)
+		if r.status.State == health.Progressing && s.Active == 0 && !m.Spec.Suspend &&
+			m.condition("Complete").Status != "True" {
+			r.flags |= flagInactive
+			r.status.Reason += ", and no pod is active"
+		}
+	}
+	// With the OnDelete strategy, package health ignores readiness, because a deploy does not replace the pods.
+	if (r.Kind == kindStatefulSet || r.Kind == kindDaemonSet) && r.status.State == health.Healthy &&
+		r.Ready < r.Desired {
+		r.status = health.Status{State: health.Progressing,
+			Reason: fmt.Sprintf("%d of %d pods are ready", r.Ready, r.Desired)}
 	}
 	r.setFlag(flagPaused, m.Spec.Paused || m.Spec.Suspend)
 	r.setFlag(flagBlocked, m.condition("ReplicaFailure").Status == "True")

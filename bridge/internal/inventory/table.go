@@ -27,11 +27,13 @@ type record struct {
 	created, since                        uint32 // Unix seconds
 	ready, desired                        uint32
 	// owner is the position of the controller. cause is the position of the pod that best explains why a workload is
-	// not healthy, or of the Job that decides the health of a CronJob.
+	// not healthy, or of a CronJob's newest finished Job.
 	owner, cause int32
-	kindIndex    uint8
-	state        uint8 // health.State
-	flags        flags
+	// nextJob links a CronJob and its unfinished Jobs in a list.
+	nextJob   int32
+	kindIndex uint8
+	state     uint8 // health.State
+	flags     flags
 }
 
 func (r *record) kind() cats.Type            { return kinds[r.kindIndex] }
@@ -78,7 +80,7 @@ func newTable(resources []Resource) *table {
 			cluster: intern(r.Cluster), ownerKind: intern(string(r.OwnerKind)), ownerName: intern(r.OwnerName),
 			phase: intern(r.Phase), containers: intern(r.containers), reason: intern(r.status.Reason),
 			failAfter: intern(r.failAfter), created: toSeconds(r.Created), since: toSeconds(r.since),
-			ready: r.Ready, desired: r.Desired, owner: none, cause: none,
+			ready: r.Ready, desired: r.Desired, owner: none, cause: none, nextJob: none,
 			kindIndex: uint8(slices.Index(kinds[:], r.Kind)), state: uint8(r.status.State), flags: r.flags,
 		}
 	}
@@ -161,7 +163,9 @@ func (t *table) linkCauses() {
 		}
 		owner, candidate := &t.records[r.owner], r.cause
 		if owner.kind() == kindCronJob {
-			if owner.cause == none || t.decidesCronJob(r, &t.records[owner.cause]) {
+			if r.is(health.Progressing) {
+				r.nextJob, owner.nextJob = owner.nextJob, int32(i)
+			} else if owner.cause == none || r.created > t.records[owner.cause].created {
 				owner.cause = int32(i)
 			}
 			continue
@@ -181,18 +185,6 @@ func isWorse(a, b *record) bool {
 		return a.has(flagBlocked)
 	}
 	return a.since <= b.since
-}
-
-// decidesCronJob reports whether Job a decides the health of its CronJob instead of Job b. That is the newest Job that
-// has a result or a blocked pod, so a running Job does not hide the previous failure.
-func (t *table) decidesCronJob(a, b *record) bool {
-	hasResult := func(job *record) bool {
-		return !job.is(health.Progressing) || job.cause != none && t.records[job.cause].has(flagBlocked)
-	}
-	if hasResult(a) != hasResult(b) {
-		return hasResult(a)
-	}
-	return a.created > b.created
 }
 
 // selectWorkloads finds the workloads and pods without an indexed owner. It omits history: ReplicaSets that were scaled

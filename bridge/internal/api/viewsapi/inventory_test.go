@@ -31,3 +31,11 @@ func TestStatus_IsIncompleteIfConnectedAccountIsOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestGuessApplication(t *testing.T) {
+	for _, query := range []string{"Web", "web-7d-x", "web:2.4.1", "eu-1.example.com:5000/shop/web@sha256:ab"} {
+		if got := guessApplication(query); got != "web" {
+			t.Errorf("%s: got %q", query, got)
+		}
+	}
+}

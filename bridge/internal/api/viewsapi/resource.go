@@ -45,6 +45,7 @@ func (v *ApplicationsHandler) GetResource(ctx context.Context,
 	view := v.Index.View(ctx, selection)
 	assessor := v.newAssessor()
 	account := inventory.NewAccount(m.GetAccount(), nil)
+	account.IsPartial = true
 	if len(view.Accounts) > 0 {
 		account = view.Accounts[0]
 	}
@@ -124,10 +125,12 @@ func (s summaries) add(ctx context.Context, o *adminv1.CachedObject, row store.R
 }
 
 // setHealth sets the health of the objects that were added.
-func (s summaries) setHealth(assessor inventory.Assessor, objects []*adminv1.CachedObject) {
+func (s summaries) setHealth(assessor inventory.Assessor, objects []*adminv1.CachedObject, isTruncated bool) {
 	accounts := map[string]*inventory.AssessedAccount{}
 	for name, resources := range s {
-		accounts[name] = assessor.Assess(inventory.NewAccount(name, resources))
+		account := inventory.NewAccount(name, resources)
+		account.IsPartial = isTruncated
+		accounts[name] = assessor.Assess(account)
 	}
 	for _, o := range objects {
 		if account := accounts[o.GetAccount()]; account != nil {

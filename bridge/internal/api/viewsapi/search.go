@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -12,7 +13,11 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-const defaultSearchResults = 50
+const (
+	defaultSearchResults = 50
+	// guessTimeout limits the query for the accounts that probably have matches.
+	guessTimeout = 150 * time.Millisecond
+)
 
 // SearchResources finds workloads, pods, namespaces and images by substring.
 func (v *ApplicationsHandler) SearchResources(ctx context.Context,
@@ -25,6 +30,12 @@ func (v *ApplicationsHandler) SearchResources(ctx context.Context,
 	}
 	if !slices.Contains([]string{"", "workload", "pod", "namespace", "image"}, m.GetType()) {
 		return nil, invalidArgumentf("type: invalid value %.40q: use workload, pod, namespace or image", m.GetType())
+	}
+	if selection.Accounts == nil && v.Index.IsLoading() {
+		// The guess affects only the order of loading. The view reports a database that is down.
+		guessCtx, cancel := context.WithTimeout(ctx, guessTimeout)
+		defer cancel()
+		selection.Likely, _ = v.accountsOf(guessCtx, guessApplication(query))
 	}
 	view := v.Index.View(ctx, selection)
 	assessor := v.newAssessor()
@@ -44,6 +55,16 @@ func (v *ApplicationsHandler) SearchResources(ctx context.Context,
 		response.Images, response.TotalImages = usagesToProto(found.Images)
 	}
 	return connect.NewResponse(response), nil
+}
+
+// guessApplication returns the application that a query probably refers to. By Spinnaker's naming convention, that is
+// the start of a resource's name. Images are often named alike.
+func guessApplication(query string) string {
+	name := query[strings.LastIndex(query, "/")+1:]
+	if i := strings.IndexAny(name, "-:@"); i >= 0 {
+		name = name[:i]
+	}
+	return strings.ToLower(name)
 }
 
 func usagesToProto(usages inventory.Usages) (list []*adminv1.SearchMatch, total uint32) {

@@ -181,7 +181,7 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 			}
 		}
 	}
-	read.setHealth(v.newAssessor(), response.Objects)
+	read.setHealth(v.newAssessor(), response.Objects, response.More)
 	kindOrder := func(o *adminv1.CachedObject) int { return slices.Index(listedKinds, cats.Type(o.GetKind())) }
 	slices.SortFunc(response.Objects, func(a, b *adminv1.CachedObject) int {
 		return cmp.Or(strings.Compare(a.GetAccount(), b.GetAccount()), kindOrder(a)-kindOrder(b),
