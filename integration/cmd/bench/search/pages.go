@@ -1,13 +1,16 @@
 package search
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +20,6 @@ import (
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
 	"github.com/fairlead/fairlead/integration/figure"
-	"github.com/fairlead/fairlead/internal/backoff"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -29,18 +31,29 @@ const (
 	loadingNotice = "The bridge is loading its index"
 )
 
-// page is a console page. want is text that the page has once the index is loaded.
-type page struct{ name, path, want string }
+// coveragePattern matches the number of accounts on a page with incomplete results.
+var coveragePattern = regexp.MustCompile(`cover only (\d+ of \d+) accounts`)
+
+// page is a console page.
+type page struct {
+	name, path string
+	// want is text that the page has once the index is loaded. row is text that only a row of results has. It is empty
+	// if the page has no results.
+	want, row string
+}
 
 func (b *bench) pages() []page {
-	lastRegion := variantOf(b.accounts - 1).region
+	const accountRow, resourceRow = `<a class="member"`, `<a href="/console/resources/`
+	regional := regionalApplication(variantOf(b.accounts-1).region, 1)
 	return []page{
-		{"an application in one region", "/console/applications/" + regionalApplication(lastRegion, 1), "2.4.1 in "},
-		{"an application in all accounts", "/console/applications/" + globalApplication, "2.4.1 in "},
-		{"the list of applications", "/console/applications", "CrashLoopBackOff"},
-		{"a search for an image", "/console/search?q=" + globalApplication + ":2.4.1", "Workloads"},
-		{"a search that matches everything", "/console/search?q=team", "Namespaces"},
-		{"a search that matches nothing", "/console/search?q=does-not-exist", "Nothing matches"},
+		{"an application in one region", "/console/applications/" + regional, "2.4.1 in ", accountRow},
+		{"an application in all accounts", "/console/applications/" + globalApplication, "2.4.1 in ", accountRow},
+		// An application without indexed workloads has an empty health bar.
+		{"the list of applications", "/console/applications", "CrashLoopBackOff", `<rect class="good"`},
+		{"a search for an image", "/console/search?q=" + globalApplication + ":2.4.1", "Workloads", resourceRow},
+		{"a search that matches everything", "/console/search?q=team", "Namespaces", resourceRow},
+		{"a search for a workload in one region", "/console/search?q=" + regional, "Workloads", resourceRow},
+		{"a search that matches nothing", "/console/search?q=does-not-exist", "Nothing matches", ""},
 	}
 }
 
@@ -81,16 +94,32 @@ func (c *consoleClient) send(ctx context.Context, method, path, form string) (st
 	return string(body), err
 }
 
-// load returns the time until the last byte of a page, and reports whether the page says that it is incomplete. A
-// complete page must have the expected content.
-func (c *consoleClient) load(ctx context.Context, p page) (milliseconds float64, isPartial bool, err error) {
+// pageLoad is the result of loading a page.
+type pageLoad struct {
+	// milliseconds is the time until the last byte.
+	milliseconds float64
+	// isPartial is true if the page says that it is incomplete. coverage is then a text such as "25 of 200", or empty
+	// if the bridge has not listed the accounts yet.
+	isPartial bool
+	coverage  string
+	// hasContent is true if the page has rows. A page without results must cover at least one account instead.
+	hasContent bool
+}
+
+// load loads a page. A complete page must have the expected content.
+func (c *consoleClient) load(ctx context.Context, p page) (pageLoad, error) {
 	start := time.Now()
 	body, err := c.send(ctx, http.MethodGet, p.path, "")
-	milliseconds, isPartial = 1000*time.Since(start).Seconds(), strings.Contains(body, loadingNotice)
-	if err == nil && !isPartial && !strings.Contains(body, p.want) {
-		err = fmt.Errorf("%s lacks %q", p.path, p.want)
+	l := pageLoad{milliseconds: 1000 * time.Since(start).Seconds(), isPartial: strings.Contains(body, loadingNotice)}
+	if match := coveragePattern.FindStringSubmatch(body); match != nil {
+		l.coverage = match[1]
 	}
-	return milliseconds, isPartial, err
+	l.hasContent = strings.Contains(body, p.row) &&
+		(!l.isPartial || l.coverage != "" && !strings.HasPrefix(l.coverage, "0 "))
+	if err == nil && !l.isPartial && (!l.hasContent || !strings.Contains(body, p.want)) {
+		err = fmt.Errorf("%s lacks %q or %q", p.path, p.want, p.row)
+	}
+	return l, err
 }
 
 func (b *bench) recordLatency(description string, milliseconds float64) {
@@ -98,40 +127,52 @@ func (b *bench) recordLatency(description string, milliseconds float64) {
 		Met: figure.AtMost(milliseconds, 1000)})
 }
 
-// measureColdPages measures each page as the first request to a new bridge.
+// measureColdPages measures the time until each page has content, as the first page that a new bridge serves. It
+// reloads a page that has none.
 func (b *bench) measureColdPages(ctx context.Context) error {
 	for _, p := range b.pages() {
 		if err := b.restartBridge(ctx); err != nil {
 			return err
 		}
-		milliseconds, isPartial, err := b.console.load(ctx, p)
-		if err != nil {
-			return err
+		var l pageLoad
+		start := time.Now()
+		for !l.hasContent {
+			var err error
+			if l, err = b.console.load(ctx, p); err != nil {
+				return err
+			}
 		}
-		state := "complete"
-		if isPartial {
-			state = "partial"
-		}
-		b.recordLatency(fmt.Sprintf("cold: %s (%s)", p.name, state), milliseconds)
+		b.recordLatency(fmt.Sprintf("cold: first content of %s (%s accounts)", p.name, cmp.Or(l.coverage, "all")),
+			1000*time.Since(start).Seconds())
 	}
 	return nil
 }
 
-// measureLoad measures how long a new bridge takes to complete the first page, and then a search. It verifies the
-// search's counts.
+// measureLoad measures how long a new bridge takes to complete the first page, and then a search.
 func (b *bench) measureLoad(ctx context.Context) error {
-	if err := b.restartBridge(ctx); err != nil {
+	if err := errors.Join(b.restartBridge(ctx), b.awaitAgent(ctx)); err != nil {
 		return err
 	}
 	start, first := time.Now(), b.pages()[0]
-	for isPartial := true; isPartial; {
+	for l := (pageLoad{isPartial: true}); l.isPartial; {
 		var err error
-		if _, isPartial, err = b.console.load(ctx, first); err != nil {
+		if l, err = b.console.load(ctx, first); err != nil {
 			return err
 		}
 	}
 	b.Record(figure.Measurement{Description: "cold: until " + first.name + " is complete",
 		Value: time.Since(start).Seconds(), Unit: "s"})
+	if err := b.awaitIndex(ctx); err != nil {
+		return err
+	}
+	b.Record(figure.Measurement{Description: "cold: until a search is complete", Value: time.Since(start).Seconds(),
+		Unit: "s"})
+	return nil
+}
+
+// awaitIndex repeats a search until the index is loaded, and verifies the search's counts. The loop needs no delay,
+// because the bridge holds each request while it loads.
+func (b *bench) awaitIndex(ctx context.Context) error {
 	for {
 		r, err := b.admin.SearchResources(ctx,
 			connect.NewRequest(&adminv1.SearchResourcesRequest{Query: "/" + globalApplication + ":"}))
@@ -143,12 +184,7 @@ func (b *bench) measureLoad(ctx context.Context) error {
 				return fmt.Errorf("the search found %d of %d pods: %v", r.Msg.GetTotalPods(),
 					b.accounts*podsPerApplication, status)
 			}
-			b.Record(figure.Measurement{Description: "cold: until a search is complete",
-				Value: time.Since(start).Seconds(), Unit: "s"})
 			return nil
-		}
-		if err := backoff.Sleep(ctx, time.Second); err != nil {
-			return err
 		}
 	}
 }
@@ -157,14 +193,14 @@ func (b *bench) measureWarmPages(ctx context.Context) error {
 	for _, p := range b.pages() {
 		var times []float64
 		for range warmRounds {
-			milliseconds, isPartial, err := b.console.load(ctx, p)
+			l, err := b.console.load(ctx, p)
 			if err != nil {
 				return err
 			}
-			if isPartial {
+			if l.isPartial {
 				return fmt.Errorf("%s is incomplete after the index has loaded", p.path)
 			}
-			times = append(times, milliseconds)
+			times = append(times, l.milliseconds)
 		}
 		b.recordLatency(fmt.Sprintf("warm: %s, slowest of %d", p.name, warmRounds), slices.Max(times))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/testing/workloads"
 	"github.com/fairlead/fairlead/proto/cats"
 )
@@ -145,7 +146,29 @@ func (b *bench) populate(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", statement, err)
 		}
 	}
-	return nil
+	return awaitIdleDatabase(ctx, conn)
+}
+
+// awaitIdleDatabase waits until MariaDB has all but stopped writing pages. The bridge's heartbeats never stop.
+func awaitIdleDatabase(ctx context.Context, conn *sql.Conn) error {
+	const interval, maxPages = 2 * time.Second, 100
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for previous := -1; ; {
+		var name string
+		var written int
+		err := conn.QueryRowContext(ctx, "SHOW GLOBAL STATUS LIKE 'Innodb_pages_written'").Scan(&name, &written)
+		if err != nil {
+			return fmt.Errorf("cannot read how many pages the database has written: %w", err)
+		}
+		if previous >= 0 && written-previous <= maxPages {
+			return nil
+		}
+		previous = written
+		if err := backoff.Sleep(ctx, interval); err != nil {
+			return fmt.Errorf("the database is still writing the inserted rows: %w", err)
+		}
+	}
 }
 
 func insertAccounts(ctx context.Context, db *sql.DB, templates map[variant][]templateRow, first, end int) error {

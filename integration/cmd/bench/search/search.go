@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/integration/cmd/bench/internal/setup"
@@ -27,7 +28,7 @@ const runTimeout = 20 * time.Minute
 type bench struct {
 	figure.Report
 
-	accounts, users int
+	accounts, users, rounds int
 	// window is the duration of each measurement of the writer.
 	window time.Duration
 
@@ -44,15 +45,16 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	b := &bench{}
 	flags.IntVar(&b.accounts, "accounts", 5000, "number of accounts, each with 100 cached resources")
 	flags.IntVar(&b.users, "users", 5, "number of console users while the writer is measured")
-	flags.DurationVar(&b.window, "window", 20*time.Second, "duration of each of the four measurements of the writer")
+	flags.DurationVar(&b.window, "window", 7*time.Second, "duration of each measurement of the writer")
+	flags.IntVar(&b.rounds, "rounds", 4, "number of times that the writer is measured without and with users")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
 	switch {
 	case flags.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case b.accounts < 1 || b.users < 1 || b.window <= 0:
-		return errors.New("-accounts, -users and -window must be positive")
+	case b.accounts < 1 || b.users < 1 || b.rounds < 1 || b.window <= 0:
+		return errors.New("-accounts, -users, -rounds and -window must be positive")
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
@@ -120,46 +122,64 @@ func (b *bench) start(ctx context.Context, cleanups *setup.Cleanups) error {
 	return b.awaitAgent(ctx)
 }
 
-// measure takes all measurements. The writer runs without users first and last, so that a trend over the run does not
-// count as an effect of the users.
+// measure takes all measurements.
+//
+// An index keeps working after its last user has left, so only a new bridge gives a baseline for the writer. Each round
+// therefore has three consecutive periods: users with a loaded index, no users after a restart, and users with an empty
+// index. A period with users is compared only with the baseline next to it.
 func (b *bench) measure(ctx context.Context) error {
-	before, err := b.measureWriter(ctx, 0)
-	if err != nil {
+	if err := b.measureColdPages(ctx); err != nil {
 		return err
 	}
-	whileLoading, err := b.measureWriter(ctx, b.users)
-	if err != nil {
+	if err := b.measureLoad(ctx); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{b.measureColdPages, b.measureLoad, b.measureWarmPages} {
-		if err := step(ctx); err != nil {
+	var baselines, fromEmpty, whenLoaded []float64
+	for round := range b.rounds {
+		if err := b.awaitIndex(ctx); err != nil {
 			return err
 		}
+		// The first refresh of all accounts follows the load immediately, so it falls into this period.
+		loaded, err := b.measureWriter(ctx, b.users)
+		if err != nil {
+			return err
+		}
+		if round == 0 {
+			if err := errors.Join(b.measureWarmPages(ctx), b.recordMemory(ctx)); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(b.restartBridge(ctx), b.awaitAgent(ctx)); err != nil {
+			return err
+		}
+		rates, err := b.measureWriter(ctx, 0, b.users)
+		if err != nil {
+			return err
+		}
+		baseline, empty := rates[0], rates[1]
+		b.Logf("round %d of %d: %.0f rows/s with a loaded index, %.0f without users, %.0f from an empty index",
+			round+1, b.rounds, loaded[0], baseline, empty)
+		baselines, fromEmpty = append(baselines, baseline), append(fromEmpty, empty/baseline)
+		whenLoaded = append(whenLoaded, loaded[0]/baseline)
 	}
-	whenLoaded, err := b.measureWriter(ctx, b.users)
-	if err != nil {
-		return err
-	}
-	if err := b.recordMemory(ctx); err != nil {
-		return err
-	}
-	if err := errors.Join(b.restartBridge(ctx), b.awaitAgent(ctx)); err != nil {
-		return err
-	}
-	after, err := b.measureWriter(ctx, 0)
-	if err != nil {
-		return err
-	}
-	b.Record(figure.Measurement{Description: "writer without users, last beside first", Value: after, Unit: "rows/s",
-		Baseline: before})
-	baseline := (before + after) / 2
-	record := func(state string, rate float64) {
-		b.Record(figure.Measurement{Description: fmt.Sprintf("writer with %d users, %s", b.users, state), Value: rate,
-			Unit: "rows/s", Baseline: baseline, Target: "≥ 0.9×", Met: figure.AtLeast(rate, 0.9*baseline)})
-	}
-	record("from an empty index", whileLoading)
-	record("with a loaded index", whenLoaded)
+	b.Record(figure.Measurement{Value: median(baselines), Unit: "rows/s", Description: fmt.Sprintf(
+		"writer without users, median of %d (%.0f to %.0f)", b.rounds, slices.Min(baselines), slices.Max(baselines))})
+	b.recordRatios("from an empty index", fromEmpty)
+	b.recordRatios("with a loaded index", whenLoaded)
 	return nil
+}
+
+func (b *bench) recordRatios(state string, ratios []float64) {
+	b.Record(figure.Measurement{
+		Description: fmt.Sprintf("writer with %d users %s, median of %d (%.2f× to %.2f×)", b.users, state, len(ratios),
+			slices.Min(ratios), slices.Max(ratios)),
+		Value: median(ratios), Unit: "×", Target: "≥ 0.9×", Met: figure.AtLeast(median(ratios), 0.9),
+	})
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // restartBridge restarts the bridge, which empties its index.

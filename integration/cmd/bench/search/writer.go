@@ -22,7 +22,9 @@ const (
 	// pageInterval is how often the console refreshes a page.
 	pageInterval = 5 * time.Second
 	pollInterval = 50 * time.Millisecond
-	// settleTimeout limits each wait for the agent or the writer.
+	// warmUpDuration is how long the writer is saturated before it is measured.
+	warmUpDuration = 2 * time.Second
+	// settleTimeout limits each wait for the agent, the writer or the database.
 	settleTimeout = 2 * time.Minute
 )
 
@@ -48,64 +50,87 @@ func (b *bench) awaitAgent(ctx context.Context) error {
 	}
 }
 
-// measureWriter returns the rows per second that the writer commits while users refresh their pages.
-func (b *bench) measureWriter(ctx context.Context, users int) (rate float64, err error) {
-	b.Logf("measuring the writer with %d users", users)
+// measureWriter keeps the writer saturated for a warm-up, and then for one period with each number of users. It returns
+// the rows per second that the writer commits in each period.
+func (b *bench) measureWriter(ctx context.Context, userCounts ...int) (rates []float64, err error) {
+	load := &writerLoad{bench: b}
+	if load.initial, err = b.rowsWritten(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := load.run(ctx, warmUpDuration); err != nil {
+		return nil, err
+	}
+	for _, users := range userCounts {
+		rate, err := b.measurePeriod(ctx, load, users)
+		if err != nil {
+			return nil, err
+		}
+		rates = append(rates, rate)
+	}
+	return rates, nil
+}
+
+// measurePeriod returns the rows per second that the writer commits while users refresh their pages.
+func (b *bench) measurePeriod(ctx context.Context, load *writerLoad, users int) (rate float64, err error) {
 	group, ctx := errgroup.WithContext(ctx)
 	usersCtx, stopUsers := context.WithCancel(ctx)
 	defer stopUsers()
 	for user := range users {
 		group.Go(func() error {
 			delay := pageInterval * time.Duration(user) / time.Duration(users)
-			for n := user; backoff.Sleep(usersCtx, delay) == nil; n, delay = n+1, pageInterval {
-				if _, _, err := b.console.load(ctx, b.pages()[n%len(b.pages())]); err != nil {
+			for n := user; backoff.Sleep(usersCtx, delay) == nil; n += users {
+				start := time.Now()
+				if _, err := b.console.load(ctx, b.pages()[n%len(b.pages())]); err != nil {
 					return err
 				}
+				delay = pageInterval - time.Since(start)
 			}
 			return nil
 		})
 	}
 	group.Go(func() (err error) {
 		defer stopUsers()
-		rate, err = b.saturateWriter(ctx)
+		rate, err = load.run(ctx, b.window)
 		return err
 	})
 	err = group.Wait()
 	return rate, err
 }
 
-// saturateWriter changes pods as fast as the writer commits them, and returns that rate.
-func (b *bench) saturateWriter(ctx context.Context) (float64, error) {
-	rowsWritten := func() (int, error) {
-		r, err := b.admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
-		if err != nil {
-			return 0, err
-		}
-		return int(r.Msg.GetRowsWritten()), nil
-	}
-	initial, err := rowsWritten()
+func (b *bench) rowsWritten(ctx context.Context) (int, error) {
+	r, err := b.admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
 	if err != nil {
 		return 0, err
 	}
-	start, changed, committed := time.Now(), 0, 0
-	for time.Since(start) < b.window {
-		for ; changed < committed+maxUncommitted; changed++ {
-			a := b.applications[changed%len(b.applications)]
-			a.Cluster.Touch("pods", a.Namespace, a.Pods[changed/len(b.applications)%len(a.Pods)])
+	return int(r.Msg.GetRowsWritten()), nil
+}
+
+// writerLoad changes pods as fast as the writer commits them.
+type writerLoad struct {
+	bench *bench
+	// initial is the number of rows that the writer had committed before. The other counts exclude it.
+	initial, changed, committed int
+}
+
+// run continues the load for a duration, and returns the rows per second that the writer has committed.
+func (l *writerLoad) run(ctx context.Context, duration time.Duration) (float64, error) {
+	start, before, applications := time.Now(), l.committed, l.bench.applications
+	for time.Since(start) < duration {
+		for ; l.changed < l.committed+maxUncommitted; l.changed++ {
+			a := applications[l.changed%len(applications)]
+			a.Cluster.Touch("pods", a.Namespace, a.Pods[l.changed/len(applications)%len(a.Pods)])
 		}
 		if err := backoff.Sleep(ctx, pollInterval); err != nil {
 			return 0, err
 		}
-		total, err := rowsWritten()
+		total, err := l.bench.rowsWritten(ctx)
 		if err != nil {
 			return 0, err
 		}
-		committed = total - initial
+		l.committed = total - l.initial
 	}
-	rate := float64(committed) / time.Since(start).Seconds()
-	if committed == 0 {
-		return 0, fmt.Errorf("the writer committed no rows in %s", b.window)
+	if l.committed == before {
+		return 0, fmt.Errorf("the writer committed no rows in %s", duration)
 	}
-	_, err = b.env.WaitForIdleCache(ctx)
-	return rate, err
+	return float64(l.committed-before) / time.Since(start).Seconds(), nil
 }
