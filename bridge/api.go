@@ -88,26 +88,27 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		RegisteredAccounts: catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups}.List,
 		AuthorizeGroup:     groups.AuthorizeFreeze,
 	}
+	accountsAPI := &accountsapi.AccountsHandler{
+		BridgeName:          b.cfg.Name,
+		AgentsAddress:       b.trustManager.AgentsAddress(),
+		Registry:            b.accountRegistry,
+		DynamicAccounts:     b.dynamicAccounts,
+		Rejections:          b.rejectedAccounts,
+		KindSyncStatus:      b.sessionService.KindStatus,
+		QueryPeerKindStatus: b.peerClient.Kinds,
+		Epochs:              b.store.AccountEpochs,
+		CanRollBackCA:       b.trustManager.CanRollBackCA,
+		ActiveFreeze:        freezeAPI.ActiveFreeze,
+		Log:                 b.log,
+	}
 	handlers := adminHandlers{
 		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
 		Auditor:         audit,
-		StatusHandler:   b.newStatusAPI(),
+		StatusHandler:   b.newStatusAPI(accountsAPI),
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
 		ApplicationsHandler: b.newViewsAPI(),
-		AccountsHandler: &accountsapi.AccountsHandler{
-			BridgeName:          b.cfg.Name,
-			AgentsAddress:       b.trustManager.AgentsAddress(),
-			Registry:            b.accountRegistry,
-			DynamicAccounts:     b.dynamicAccounts,
-			Rejections:          b.rejectedAccounts,
-			KindSyncStatus:      b.sessionService.KindStatus,
-			QueryPeerKindStatus: b.peerClient.Kinds,
-			Epochs:              b.store.AccountEpochs,
-			CanRollBackCA:       b.trustManager.CanRollBackCA,
-			ActiveFreeze:        freezeAPI.ActiveFreeze,
-			Log:                 b.log,
-		},
+		AccountsHandler:     accountsAPI,
 		CachingHandler: &accountsapi.CachingHandler{
 			Registry:          b.accountRegistry,
 			RestoreKubeconfig: b.accountScanner.RestoreIfReferenced,
@@ -197,7 +198,7 @@ func (b *Bridge) consoleSSOClient() *sso.Client {
 }
 
 // newStatusAPI creates the admin API handlers that return the status of this bridge.
-func (b *Bridge) newStatusAPI() *statusapi.StatusHandler {
+func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.StatusHandler {
 	return &statusapi.StatusHandler{
 		Config:    b.cfg,
 		Version:   b.version,
@@ -224,6 +225,7 @@ func (b *Bridge) newStatusAPI() *statusapi.StatusHandler {
 		GroupRegistry: b.groupRegistry,
 		Plugin:        b.pluginServer,
 		PluginCallers: b.pluginCallTracker,
+		AccountLister: accountLister,
 		Log:           b.log,
 	}
 }

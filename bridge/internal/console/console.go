@@ -216,6 +216,10 @@ type pageRequest struct {
 // requireLogin authenticates the user, calls handler, and renders any error as a page.
 func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if isExternalDryRun(r) {
+			writeContinuePage(w, r.URL.RequestURI())
+			return
+		}
 		user, err := c.authenticate(w, r)
 		if errors.Is(err, identity.ErrUnavailable) {
 			c.renderError(&pageRequest{r, w, user}, connect.NewError(connect.CodeUnavailable,

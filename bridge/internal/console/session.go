@@ -41,6 +41,8 @@ type session struct {
 	// DisplayName and RoleHint are the optional fields of the same identity.
 	DisplayName string `json:"displayName,omitempty"`
 	RoleHint    string `json:"roleHint,omitempty"`
+	// LoginID identifies a single sign-on login across its refreshes.
+	LoginID string `json:"login,omitempty"`
 	// Refresh is set if the identity provider can extend the session beyond ExpiresAt.
 	Refresh *sessionRefresh `json:"refresh,omitempty"`
 }
@@ -79,6 +81,9 @@ var errNoSession = errors.New("not logged in")
 func (c *Console) authenticate(w http.ResponseWriter, r *http.Request) (identity.Identity, error) {
 	var s session
 	if !c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, &s) {
+		return identity.Identity{}, errNoSession
+	}
+	if c.isLoggedOut(w, r, s) {
 		return identity.Identity{}, errNoSession
 	}
 	if s = c.refreshSession(w, r, s); !time.Now().Before(s.ExpiresAt) {
@@ -152,6 +157,10 @@ type loginPage struct {
 // writeRedirectPage navigates to a page of the console. After an HTTP redirect, the browser would still treat a
 // navigation from another site as cross-site, and would withhold the session cookie.
 func writeRedirectPage(w http.ResponseWriter, target string) {
+	if parsed, err := url.Parse(target); err != nil || startsDryRun(parsed) {
+		writeContinuePage(w, target)
+		return
+	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark">`+
 		`<title>Fairlead</title><meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Continue</a></html>`,
@@ -229,14 +238,18 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
-	c.revokeSession(r)
+	c.revokeSession(w, r)
 	c.clearSession(w, r)
 	http.Redirect(w, r, PathPrefix+"login", http.StatusSeeOther)
 }
 
 func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, value string, expiresAt time.Time) {
+	c.setNamedCookie(w, r, cookieName(r), value, expiresAt)
+}
+
+func (c *Console) setNamedCookie(w http.ResponseWriter, r *http.Request, name, value string, expiresAt time.Time) {
 	http.SetCookie(w, &http.Cookie{
-		Name:     cookieName(r),
+		Name:     name,
 		Value:    value,
 		Path:     PathPrefix,
 		Expires:  expiresAt,

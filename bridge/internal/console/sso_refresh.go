@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"maps"
 	"net/http"
@@ -20,13 +21,12 @@ const (
 	// expiredRefreshTTL keeps a page that stays open from sending an invalid token to the provider with every update.
 	expiredRefreshTTL = 10 * time.Minute
 	maxRefreshResults = 4096
-	// revokeTimeout is how long a logout waits for the identity provider.
-	revokeTimeout = 3 * time.Second
 )
 
 // newSSOSession returns a session that lasts as long as the ID token, and that can be refreshed until refreshUntil.
 func newSSOSession(user identity.Identity, tokens sso.Tokens, refreshUntil time.Time) session {
 	s := newSession(user, refreshUntil)
+	s.LoginID = rand.Text()
 	if tokens.RefreshToken != "" && s.ExpiresAt.Before(refreshUntil) {
 		s.Refresh = &sessionRefresh{Token: tokens.RefreshToken, At: tokens.RefreshAt, Until: refreshUntil}
 	}
@@ -49,10 +49,15 @@ func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s sessi
 	if c.opts.SSO == nil || s.Refresh == nil || now.Before(s.Refresh.At) || !now.Before(s.Refresh.Until) {
 		return s
 	}
-	tokens, err := c.refreshes.do(r.Context(), s.Refresh.Token, c.opts.SSO.Refresh)
+	tokens, err := c.refreshes.do(r.Context(), s.LoginID, s.Refresh.Token, c.opts.SSO.Refresh)
 	var user identity.Identity
 	if err == nil {
 		user, err = c.backend.Authenticate(r.Context(), tokens.IDToken)
+	}
+	if c.refreshes.hasEnded(s.LoginID) {
+		// The user has logged out during the refresh.
+		c.revoke(r, s, tokens.RefreshToken)
+		return session{}
 	}
 	if isClaimError(err) {
 		c.clearSession(w, r)
@@ -70,6 +75,7 @@ func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s sessi
 	}
 	if err == nil {
 		renewed := newSSOSession(user, tokens, s.Refresh.Until)
+		renewed.LoginID = s.LoginID
 		if err = c.saveSession(w, r, renewed); err == nil {
 			return renewed
 		}
@@ -78,27 +84,17 @@ func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s sessi
 	return s
 }
 
-// revokeSession invalidates the refresh token of a session, so that a copy of its cookie cannot be renewed.
-func (c *Console) revokeSession(r *http.Request) {
-	var s session
-	if c.opts.SSO == nil || !c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, &s) || s.Refresh == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), revokeTimeout)
-	defer cancel()
-	if err := c.opts.SSO.Revoke(ctx, s.Refresh.Token); err != nil {
-		c.opts.Log.Warn("failed to revoke a refresh token", "actor", s.identity().Actor(), "error", err)
-	}
-}
-
 // refreshCache lets the requests of one browser share a refresh. Providers that rotate refresh tokens accept each one
 // only once, and some end the login if one is used twice. The zero value is ready to use.
 type refreshCache struct {
 	mu      sync.Mutex
 	results map[string]*refreshResult
+	// logouts holds the time of each recent logout, by login ID.
+	logouts map[string]time.Time
 }
 
 type refreshResult struct {
+	loginID string
 	// done is closed after tokens and err are set.
 	done   chan struct{}
 	tokens sso.Tokens
@@ -108,9 +104,9 @@ type refreshResult struct {
 }
 
 // do returns the result of a running or recent refresh with token, and otherwise calls refresh.
-func (c *refreshCache) do(ctx context.Context, token string,
+func (c *refreshCache) do(ctx context.Context, loginID, token string,
 	refresh func(context.Context, string) (sso.Tokens, error)) (sso.Tokens, error) {
-	result, isNew := c.claim(token)
+	result, isNew := c.claim(loginID, token)
 	if !isNew {
 		select {
 		case <-result.done:
@@ -139,7 +135,7 @@ func (c *refreshCache) do(ctx context.Context, token string,
 
 // claim returns the entry for token, and reports whether the caller must fill it. If the cache is full, the entry is
 // not shared.
-func (c *refreshCache) claim(token string) (result *refreshResult, isNew bool) {
+func (c *refreshCache) claim(loginID, token string) (result *refreshResult, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -152,7 +148,7 @@ func (c *refreshCache) claim(token string) (result *refreshResult, isNew bool) {
 	if c.results == nil {
 		c.results = map[string]*refreshResult{}
 	}
-	result = &refreshResult{done: make(chan struct{})}
+	result = &refreshResult{loginID: loginID, done: make(chan struct{})}
 	if len(c.results) < maxRefreshResults {
 		c.results[token] = result
 	}

@@ -51,6 +51,8 @@ func TestSSO_WithFakeProvider(t *testing.T) {
 		{"RefreshesOnce", ssoFixture.testRefresh},
 		{"KeepsRotatedRefreshToken", ssoFixture.testRotatedRefreshToken},
 		{"EndsSessions", ssoFixture.testSessionEnd},
+		{"LogsOutDuringRefresh", ssoFixture.testLogoutDuringRefresh},
+		{"AsksBeforeDryRuns", ssoFixture.testLinksToDryRuns},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			provider.Set(behavior{})

@@ -1,6 +1,7 @@
 package statusapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -55,26 +56,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 			Rejected:       true,
 		})
 	}
-	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
-	registered, _, _ := s.Registry.List()
-	for _, a := range registered {
-		name := a.Declaration.GetName()
-		if s.Groups.DescribeFreeze(name) != "" {
-			target.FrozenAccounts = append(target.FrozenAccounts, name)
-		}
-		if a.IsConnected() {
-			if s.Registry.PauseReason(name) != "" {
-				target.PausedAccounts = append(target.PausedAccounts, name)
-			}
-			target.AccountProblems[name] = a.Facts.GetProblem()
-			for _, f := range a.Facts.GetListFailures() {
-				target.UnlistedResources[name] = append(target.UnlistedResources[name],
-					accounthealth.DescribeResources(f.GetType(), f.GetNamespace()))
-			}
-		} else {
-			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)
-		}
-	}
+	s.addAccounts(ctx, target)
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
 		description := "the bridge"
 		if s.Config.Agents.TLS.CertFile != "" {
@@ -91,6 +73,39 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		findings = append([]doctor.Finding{keyFile}, findings...)
 	}
 	return findings
+}
+
+// addAccounts adds the state of all accounts to target, including those that never connected. If the accounts are not
+// loaded yet, the doctor skips their check.
+func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) {
+	list, err := s.AccountLister.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	if err != nil {
+		return
+	}
+	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
+	for _, a := range list.Msg.GetAccounts() {
+		name := a.GetName()
+		switch accounthealth.ForAccount(a) {
+		case accounthealth.Disconnected:
+			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)
+		case accounthealth.Degraded:
+			target.AccountProblems[name] = cmp.Or(a.GetProblem(), "its state is "+a.GetState())
+		default:
+		}
+		registered, isRegistered := s.Registry.Get(name)
+		if isRegistered && s.Groups.DescribeFreeze(name) != "" {
+			target.FrozenAccounts = append(target.FrozenAccounts, name)
+		}
+		if isRegistered && registered.IsConnected() {
+			if s.Registry.PauseReason(name) != "" {
+				target.PausedAccounts = append(target.PausedAccounts, name)
+			}
+			for _, f := range registered.Facts.GetListFailures() {
+				target.UnlistedResources[name] = append(target.UnlistedResources[name],
+					accounthealth.DescribeResources(f.GetType(), f.GetNamespace()))
+			}
+		}
+	}
 }
 
 // Diagnose runs the doctor's checks and returns their findings.

@@ -50,6 +50,14 @@ type StatusHandler struct {
 	Plugin           *plugin.Server
 	PluginCallers    *plugin.CallTracker
 	Log              *slog.Logger
+	// AccountLister lists the accounts that the CLI and the console show, so that the doctor agrees with them.
+	AccountLister AccountLister
+}
+
+// AccountLister lists all accounts with their health.
+type AccountLister interface {
+	ListAccounts(context.Context,
+		*connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error)
 }
 
 // GetStatus returns the state, sessions and problems of this bridge.
