@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,8 +12,10 @@ import (
 func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
 	f := newFixture(t)
 	const service = "/fairlead.admin.v1.AdminService/"
+	definition := fmt.Sprintf(`{"name":"unassigned","kubeconfigContents":%q}`, kubeconfig)
 	if code, response := f.Post(service+"PutDynamicAccounts",
-		`{"definitions":["{\"name\":\"unassigned\",\"kubeconfigFile\":\"/kubeconfig\"}"],"activate":true}`); code != http.StatusOK {
+		fmt.Sprintf(`{"definitions":[%q],"activate":true}`, definition)); code != http.StatusOK ||
+		strings.Contains(response, "invalid") {
 		t.Fatal(code, response)
 	}
 	f.ConnectAgentWithToken(f.Token("allowed"), bridgetest.NewHello("agent", "allowed", "rejected"))
