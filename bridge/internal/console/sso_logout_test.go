@@ -56,6 +56,7 @@ func (f ssoFixture) testLinksToDryRuns(t *testing.T) {
 		_, page := user.send(http.MethodGet, path, "", http.Header{"Sec-Fetch-Site": {"same-origin"}})
 		expectText(t, page, "Log out")
 	}
-	_, page := f.newClient().send(http.MethodGet, "/console/groups/a", "", http.Header{"Sec-Fetch-Site": {"cross-site"}})
+	_, page := f.newClient().send(http.MethodGet, "/console/groups/a", "",
+		http.Header{"Sec-Fetch-Site": {"cross-site"}})
 	expectText(t, page, `http-equiv="refresh"`)
 }
