@@ -1,6 +1,6 @@
 # The last step of an uninstall. Run this Job after all bridges have stopped. It drops the Fairlead tables from
-# Clouddriver's database and deletes the cached data of any remaining agent accounts.
-# Set the same database address and image that the bridges used. If data remains, the Job logs it and fails.
+# the database. In SQL mode, it also deletes the cached data of any remaining agent accounts.
+# Set the same database address, cache mode and image that the bridges used. If data remains, the Job logs it and fails.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -118,7 +118,7 @@ func (x *fixture) expectStartFailure(t *testing.T, pod *spinnakerPod, reason str
 }
 
 // testDisabledWithArmoryAndRedis starts Clouddriver with both settings that enable the Armory Scale Agent, and with its
-// cache in Redis. The plugin must disable itself and log the settings to change, and Clouddriver must keep serving its
+// cache in Redis. The plugin must disable itself and log Armory's settings, and Clouddriver must keep serving its
 // own accounts.
 func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	on, off := map[string]any{"enabled": true}, map[string]any{"enabled": false}
@@ -138,7 +138,6 @@ func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	for _, want := range []string{
 		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false \(https://\S+#armory\)`,
 		`set armory\.kubesvc\.enabled to false \(https://\S+#armory\)`,
-		`requires Clouddriver's SQL cache on MySQL; set sql\.enabled and sql\.cache\.enabled to true.* \(https://\S+#mysql\)`,
 	} {
 		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(log()) {
 			t.Errorf("the plugin did not log %s:\n%s", want, tail(log()))

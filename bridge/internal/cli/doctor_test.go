@@ -204,7 +204,8 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 
 		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "sql.cache.enabled: false")
-		}, "clouddriver-cache", "Clouddriver does not use the SQL cache", "set sql.enabled and sql.cache.enabled to true"},
+		}, "clouddriver-cache", "Clouddriver does not use the SQL cache",
+			"--cache-mode polling); or, in Clouddriver, set sql.enabled"},
 		{"Redis cache", func(t *testing.T, d *storetest.DB) string {
 			return bridgeConfigFlag(t, d.DSN) + " --profile " + writeTempFile(t, "clouddriver.yml",
 				strings.Replace(validProfile, "redis:", "other:", 1))

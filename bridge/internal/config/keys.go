@@ -59,8 +59,8 @@ var keys = []Key{
 		"Create the file with `fairlead-bridge key create FILE`.",
 		func(c *Config) any { return &c.KeyFile }},
 	{"database.dsn", "",
-		"Required. Clouddriver's database, as a JDBC URL for [MySQL](install.md#mysql) or " +
-			"[PostgreSQL](install.md#postgresql), as a `postgres://` URL, or in go-sql-driver/mysql format: " +
+		"Required. The database (Clouddriver's in SQL mode), as a JDBC URL for [MySQL](databases.md#mysql) or " +
+			"[PostgreSQL](databases.md#postgresql), as a `postgres://` URL, or in go-sql-driver/mysql format: " +
 			"`clouddriver@tcp(mysql:3306)/clouddriver?tls=true`.",
 		func(c *Config) any { return &c.Database.DSN }},
 	{"database.user", "", "Database user. Overrides the user in `database.dsn`.",

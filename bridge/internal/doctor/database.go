@@ -34,7 +34,7 @@ func databaseChecks() []check {
 				"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
 				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 		}},
-		{"database-keeps-up", "cache lag is within the limit", func(env *checkInput) string {
+		{"database-keeps-up", "cache lag is within the limit", inSQLMode(func(env *checkInput) string {
 			if env.CacheLag == nil {
 				return "requires a running bridge"
 			}
@@ -42,25 +42,14 @@ func databaseChecks() []check {
 				return "the cache tables are not writable"
 			}
 			return databaseSkipReason(env)
-		}, checkCacheLag},
-		{"database-rights", "the database user has the required privileges", databaseSkipReason,
-			func(_ context.Context, env *checkInput) []Finding {
-				if len(env.dbInfo.Denied) == 0 {
-					return nil
-				}
-				text := fmt.Sprintf("the user in database.dsn is missing privileges on %s: ", env.DatabaseAddress)
-				if env.dbInfo.PostgreSQL {
-					return errorFinding(text+strings.Join(env.dbInfo.Denied, ", "), store.PostgresPrivilegeFix)
-				}
-				extraFix := ""
-				if slices.Contains(env.dbInfo.Denied, "DROP") {
-					extraFix = "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
-				}
-				return errorFinding(text+joinNames(env.dbInfo.Denied),
-					fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>%s", joinNames(env.dbInfo.Denied),
-						extraFix))
-			}},
-		{"database-templates", "Clouddriver's cache template tables exist", databaseSkipReason,
+		}), checkCacheLag},
+		{"database-rights", "the database user has the required privileges", databaseSkipReason, checkPrivileges},
+		{"database-templates", "Clouddriver's cache template tables exist", inSQLMode(func(env *checkInput) string {
+			if env.lacksSQLCache() {
+				return "Clouddriver does not use the SQL cache"
+			}
+			return databaseSkipReason(env)
+		}),
 			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Templates == nil {
 					return nil
@@ -72,43 +61,39 @@ func databaseChecks() []check {
 				return errorFinding(fmt.Sprintf(
 					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", env.DatabaseAddress,
 					env.dbInfo.Templates),
-					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if Clouddriver has already started, make sure that database.dsn and sql.connectionPools.default.jdbcUrl point to the same database")
+					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if "+
+						"Clouddriver has already started, make sure that database.dsn and "+
+						"sql.connectionPools.default.jdbcUrl point to the same database; "+
+						"if Clouddriver keeps its cache in Redis, "+selectPollingFix)
 			}},
-		{"database-packet", "max_allowed_packet is large enough", func(env *checkInput) string {
-			if env.Config == nil {
-				return "requires a running bridge or --config"
-			}
-			return databaseSkipReason(env)
-		}, func(_ context.Context, env *checkInput) []Finding {
-			required := int64(env.Config.Cache.MaximumBodyBytes) + packetOverheadBytes
-			if env.dbInfo.MaximumPacket >= required {
-				return nil
-			}
-			return warningFinding(fmt.Sprintf(
-				"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
-				env.dbInfo.MaximumPacket, env.Config.Cache.MaximumBodyBytes),
-				fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
-					required))
-		}},
-		{"database-namespace", "the bridge and Clouddriver use the same cache tables", func(env *checkInput) string {
-			if env.Config == nil {
-				return "requires a running bridge or --config"
-			}
-			return databaseSkipReason(env)
-		}, func(_ context.Context, env *checkInput) []Finding {
-			namespaces := env.dbInfo.Namespaces
-			namespace := env.Config.Cache.TableNamespace
-			if env.dbInfo.PostgreSQL {
-				namespace = strings.ToLower(namespace)
-			}
-			if len(namespaces) == 0 || slices.Contains(namespaces, namespace) {
-				return nil
-			}
-			return errorFinding(fmt.Sprintf(
-				"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
-				env.Config.Cache.TableNamespace, env.DatabaseAddress, joinNames(namespaces)),
-				"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
-		}},
+		{"database-packet", "max_allowed_packet is large enough", inSQLMode(configuredDatabaseSkipReason),
+			func(_ context.Context, env *checkInput) []Finding {
+				required := int64(env.Config.Cache.MaximumBodyBytes) + packetOverheadBytes
+				if env.dbInfo.MaximumPacket >= required {
+					return nil
+				}
+				return warningFinding(fmt.Sprintf(
+					"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
+					env.dbInfo.MaximumPacket, env.Config.Cache.MaximumBodyBytes),
+					fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
+						required))
+			}},
+		{"database-namespace", "the bridge and Clouddriver use the same cache tables",
+			inSQLMode(configuredDatabaseSkipReason),
+			func(_ context.Context, env *checkInput) []Finding {
+				namespaces := env.dbInfo.Namespaces
+				namespace := env.Config.Cache.TableNamespace
+				if env.dbInfo.PostgreSQL {
+					namespace = strings.ToLower(namespace)
+				}
+				if len(namespaces) == 0 || slices.Contains(namespaces, namespace) {
+					return nil
+				}
+				return errorFinding(fmt.Sprintf(
+					"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
+					env.Config.Cache.TableNamespace, env.DatabaseAddress, joinNames(namespaces)),
+					"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
+			}},
 		{"database-newer", "the database schema is not newer than this bridge", databaseSkipReason,
 			func(_ context.Context, env *checkInput) []Finding {
 				if env.dbInfo.Newer == 0 {
@@ -128,6 +113,35 @@ func databaseChecks() []check {
 			return ""
 		}, checkClocks},
 	}
+}
+
+func configuredDatabaseSkipReason(env *checkInput) string {
+	if env.Config == nil {
+		return "requires a running bridge or --config"
+	}
+	return databaseSkipReason(env)
+}
+
+func checkPrivileges(_ context.Context, env *checkInput) []Finding {
+	denied, postgresFix := env.dbInfo.Denied, store.PostgresPrivilegeFix
+	if env.isPolling() {
+		denied = slices.DeleteFunc(slices.Clone(denied),
+			func(p string) bool { return strings.Contains(p, " on cats_v1_") })
+		postgresFix = "as a database administrator, run GRANT USAGE, CREATE ON SCHEMA <schema> TO <user>, and make the " +
+			"user the owner of any fairlead_* tables"
+	}
+	if len(denied) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", env.DatabaseAddress, joinNames(denied))
+	if env.dbInfo.PostgreSQL {
+		return errorFinding(text, postgresFix)
+	}
+	fix := fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>", joinNames(denied))
+	if slices.Contains(denied, "DROP") {
+		fix += "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
+	}
+	return errorFinding(text, fix)
 }
 
 // afterMigrationAdvice is the beginning of every fix that disables the Armory Scale Agent plugin. It asks the user to
@@ -166,21 +180,39 @@ func describeCredentialSettings(env *checkInput) string {
 	return "the user in " + user + " and the password in " + password
 }
 
+const trustDatabaseFix = "set database.caFile to the database's CA bundle, and use a host name from its certificate " +
+	"in database.dsn"
+
+func isUntrustedCertificate(err error) bool {
+	_, isUnverified := errors.AsType[*tls.CertificateVerificationError](err)
+	return isUnverified || errors.As(err, &x509.UnknownAuthorityError{})
+}
+
+// AddCertificateFix adds the fix to a connection error if the database's certificate is not trusted.
+func AddCertificateFix(err error) error {
+	if isUntrustedCertificate(err) {
+		return fmt.Errorf("%w; %s", err, trustDatabaseFix)
+	}
+	return err
+}
+
 func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	if problem, fix, ok := store.SplitFix(env.dbErr); ok {
 		return errorFinding(fmt.Sprintf("the bridge cannot use the database %s: %s", env.DatabaseAddress, problem), fix)
 	}
-	var untrusted *tls.CertificateVerificationError
 	switch err := env.dbErr; {
 	case err == nil:
 		return nil
-	case errors.As(err, &untrusted), errors.As(err, &x509.UnknownAuthorityError{}):
+	case isUntrustedCertificate(err):
 		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
-			"set database.caFile to the database's CA bundle, and use a host name from its certificate in database.dsn")
+			trustDatabaseFix)
 	case store.IsAccessDenied(err):
+		fix := "compare " + describeCredentialSettings(env) + " with Clouddriver's"
+		if env.isPolling() {
+			fix = "correct " + describeCredentialSettings(env)
+		}
 		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
-			"compare "+describeCredentialSettings(env)+
-				" with Clouddriver's, and check that the user is allowed to connect from this host")
+			fix+", and check that the user is allowed to connect from this host")
 	case store.IsTLSUnsupported(err):
 		return errorFinding(
 			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),

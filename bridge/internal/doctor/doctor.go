@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -45,6 +46,9 @@ type Target struct {
 	Config *config.Config
 	// ConfigReloadFailed is true if the file has changed since Config was loaded, and is now invalid.
 	ConfigReloadFailed bool
+	// CacheMode and DatabaseLocation replace the settings in Config for a bridge that runs elsewhere.
+	CacheMode        string
+	DatabaseLocation dsn.Location
 	// Database is the configured database.
 	Database Database
 	// DatabaseAddress identifies the database in messages.
@@ -193,8 +197,8 @@ func CheckNames() (names []string) {
 }
 
 func allChecks() []check {
-	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), groupChecks(),
-		spinnakerChecks(), headerChecks(), endpointChecks())
+	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
+		groupChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

@@ -53,7 +53,10 @@ func fleetChecks() []check {
 		}},
 		{"plugin-loaded", "the plugin is connected", pluginSkipReason, func(_ context.Context,
 			env *checkInput) []Finding {
-			const fix = "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
+			fix := "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
+			if env.isPolling() {
+				fix += "; plugins before 0.3.0 stay inactive if Clouddriver keeps its cache in Redis"
+			}
 			p := env.Plugin
 			switch {
 			case p.Connected:

@@ -1,57 +1,64 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 )
 
-const jdbcURLPath = "sql.connectionPools.default.jdbcUrl"
+const (
+	jdbcURLPath          = "sql.connectionPools.default.jdbcUrl"
+	migrationJDBCURLPath = "sql.migration.jdbcUrl"
+)
+
+// bridgeDatabase returns the database that the bridge uses. It reports false if that is unknown.
+func (t *Target) bridgeDatabase() (dsn.Location, bool) {
+	if t.Config != nil {
+		return dsn.Locate(t.Config.Database.DSN)
+	}
+	return t.DatabaseLocation, t.DatabaseLocation.Product != ""
+}
 
 // usesPostgres reports whether the profiles, or else the bridge's configuration, select PostgreSQL.
 func (env *checkInput) usesPostgres() bool {
 	if url := env.mergedProfile().get(jdbcURLPath); strings.HasPrefix(url, "jdbc:") {
 		return dsn.IsPostgres(url)
 	}
-	return env.Config != nil && dsn.IsPostgres(env.Config.Database.DSN)
+	location, _ := env.bridgeDatabase()
+	return location.Product == dsn.PostgreSQL
 }
 
-// checkSameDatabase compares the bridge's database with the one in Clouddriver's profile. It ignores the hosts, because
-// a proxy or another DNS name can lead to the same server.
-func checkSameDatabase(env *checkInput) []Finding {
+// checkSameDatabase compares the bridge's database with the one in Clouddriver's profile. Only another product is an
+// error, because a proxy, a connection pooler or a DNS alias can give one database several names. Schemas are compared
+// only if both sides name one, because a user can have a default schema.
+func checkSameDatabase(env *checkInput, consequence string) []Finding {
 	p := env.mergedProfile()
-	if env.Config == nil || strings.Contains(p.get(jdbcURLPath), "${") {
+	ours, isKnown := env.bridgeDatabase()
+	theirs, ok := dsn.Locate(p.get(jdbcURLPath))
+	if !isKnown || !ok || strings.Contains(p.get(jdbcURLPath), "${") {
+		return nil // The URL is a secret, has a placeholder, or is in a profile that was not passed.
+	}
+	// The default pool can use a reader endpoint, but the migration user always connects to the writer.
+	addresses := []string{theirs.Address}
+	if migration, ok := dsn.Locate(p.get(migrationJDBCURLPath)); ok {
+		addresses = append(addresses, migration.Address)
+	}
+	if slices.ContainsFunc(addresses, func(address string) bool {
+		candidate := theirs
+		// A local address hides the server behind a proxy or a port forward.
+		if candidate.Address = address; candidate.IsLocal() != ours.IsLocal() {
+			candidate.Address = ours.Address
+		}
+		return ours.IsSameDatabase(candidate)
+	}) {
 		return nil
 	}
-	theirs, err := dsn.Parse(p.get(jdbcURLPath), dsn.Settings{User: "any"})
-	if err != nil {
-		return nil // The URL is a secret, or is in a profile that was not passed.
-	}
-	ours, err := dsn.Parse(env.Config.Database.DSN, dsn.Settings{})
-	if err != nil {
-		return nil
-	}
-	text := fmt.Sprintf("the bridge uses %s, but Clouddriver uses %s (%s: %s)", describeDatabase(ours),
-		describeDatabase(theirs), p.Name, jdbcURLPath)
-	const fix = "set database.dsn to Clouddriver's jdbcUrl; otherwise Spinnaker does not show data from agents"
-	switch {
-	case ours.IsPostgres != theirs.IsPostgres:
+	text := fmt.Sprintf("the bridge uses %s, but Clouddriver uses %s (%s: %s)", ours, theirs, p.Name, jdbcURLPath)
+	fix := "set database.dsn to Clouddriver's jdbcUrl; otherwise " + consequence
+	if ours.Product != theirs.Product {
 		return errorFinding(text, fix)
-	// A connection pooler can rename a database, and a user can have a default schema.
-	case ours.Database != theirs.Database, cmp.Or(ours.Schema, "public") != cmp.Or(theirs.Schema, "public"):
-		return warningFinding(text, fix)
 	}
-	return nil
-}
-
-func describeDatabase(c *dsn.Connection) string {
-	switch {
-	case !c.IsPostgres:
-		return "the MySQL database " + c.Database
-	case c.Schema != "":
-		return "the schema " + c.Schema + " of the PostgreSQL database " + c.Database
-	}
-	return "the PostgreSQL database " + c.Database
+	return warningFinding(text, "unless both names lead to the same database, "+fix)
 }

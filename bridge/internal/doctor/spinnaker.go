@@ -121,7 +121,7 @@ func spinnakerChecks() []check {
 		return ""
 	}
 	return []check{
-		{"clouddriver-cache", "Clouddriver uses the SQL cache", profileSkipReason, checkSQLCache},
+		{"clouddriver-cache", "Clouddriver uses the SQL cache", inSQLMode(profileSkipReason), checkClouddriverCache},
 		{"clouddriver-old-plugin", "the Armory Scale Agent plugin is disabled", profileSkipReason, checkArmoryPlugin},
 		{"clouddriver-plugin", "the Fairlead plugin is enabled", profileSkipReason, checkFairleadPlugin},
 		{
@@ -130,7 +130,8 @@ func spinnakerChecks() []check {
 			profileSkipReason,
 			checkAccountStorage,
 		},
-		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits", profileSkipReason, checkNameLengths},
+		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits",
+			inSQLMode(profileSkipReason), checkNameLengths},
 		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", profileSkipReason, checkRetries},
 		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkInput) string {
 			if env.Config == nil {
@@ -138,26 +139,27 @@ func spinnakerChecks() []check {
 			}
 			return cmp.Or(profileSkipReason(env), fiatSkipReason(env))
 		}, checkFiatNotification},
-		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace", func(env *checkInput) string {
-			if env.Config == nil {
-				return "requires --config and --profile"
-			}
-			return profileSkipReason(env)
-		}, func(_ context.Context, env *checkInput) []Finding {
-			p := env.mergedProfile()
-			if value := p.get("sql.tableNamespace"); value != env.Config.Cache.TableNamespace {
-				return errorFinding(
-					fmt.Sprintf(
-						"sql.table-namespace in %s is %q, but the bridge's cache.tableNamespace is %q",
-						p.Name,
-						value,
-						env.Config.Cache.TableNamespace,
-					),
-					"set both to the same value",
-				)
-			}
-			return nil
-		}},
+		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace",
+			inSQLMode(func(env *checkInput) string {
+				if env.Config == nil {
+					return "requires --config and --profile"
+				}
+				return profileSkipReason(env)
+			}), func(_ context.Context, env *checkInput) []Finding {
+				p := env.mergedProfile()
+				if value := p.get("sql.tableNamespace"); value != env.Config.Cache.TableNamespace {
+					return errorFinding(
+						fmt.Sprintf(
+							"sql.table-namespace in %s is %q, but the bridge's cache.tableNamespace is %q",
+							p.Name,
+							value,
+							env.Config.Cache.TableNamespace,
+						),
+						"set both to the same value",
+					)
+				}
+				return nil
+			}},
 	}
 }
 
@@ -188,37 +190,6 @@ func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
 		"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
 			cmp.Or(p.get("services.fiat.baseUrl"), "http://spin-fiat:7003"),
 	)
-}
-
-func checkSQLCache(_ context.Context, env *checkInput) []Finding {
-	p, findings := env.mergedProfile(), checkSameDatabase(env)
-	if !profile.IsTrue(p.get("sql.enabled")) || !profile.IsTrue(p.get("sql.cache.enabled")) {
-		findings = append(
-			findings,
-			errorFinding(
-				fmt.Sprintf(
-					"Clouddriver does not use the SQL cache (%s: sql.enabled is %q, sql.cache.enabled is %q); bridges cannot write to a Redis or in-memory cache",
-					p.Name,
-					p.get("sql.enabled"),
-					p.get("sql.cache.enabled"),
-				),
-				"set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false",
-			)...)
-	}
-	// Both Redis settings default to true.
-	if profile.IsTrue(p.get("sql.cache.enabled")) && !profile.IsFalse(p.get("redis.enabled")) &&
-		!profile.IsFalse(p.get("redis.cache.enabled")) {
-		findings = append(
-			findings,
-			errorFinding(
-				fmt.Sprintf(
-					"both the Redis cache and the SQL cache are enabled (%s: neither redis.enabled nor redis.cache.enabled is false)",
-					p.Name,
-				),
-				"set redis.cache.enabled: false",
-			)...)
-	}
-	return findings
 }
 
 func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) {
@@ -267,6 +238,9 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	}
 	if env.Config != nil && len(env.Config.Accounts.Dynamic.Scan.Stored) > 0 && !env.Config.Accounts.Dynamic.Disabled {
 		scanSetting = "the bridge sets accounts.dynamic.scan.stored"
+		if findings := checkStoredAccountAccess(env); findings != nil {
+			return findings
+		}
 	}
 	if scanSetting == "" {
 		return nil

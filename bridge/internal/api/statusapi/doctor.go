@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -113,7 +114,12 @@ func (s *StatusHandler) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	response := &adminv1.DiagnoseResponse{AgentsAddress: s.Trust.AgentsAddress(), CaPin: s.Trust.PresentedPin()}
+	response := &adminv1.DiagnoseResponse{AgentsAddress: s.Trust.AgentsAddress(), CaPin: s.Trust.PresentedPin(),
+		CacheMode: s.Config.Cache.Mode}
+	if l, ok := dsn.Locate(s.Config.Database.DSN); ok {
+		response.Database = &adminv1.DatabaseLocation{Product: l.Product, Address: l.Address, Name: l.Database,
+			Schema: l.Schema}
+	}
 	for _, f := range s.diagnose(ctx) {
 		response.Findings = append(response.Findings, &adminv1.Finding{
 			Check: f.Check,

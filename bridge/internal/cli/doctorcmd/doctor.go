@@ -2,6 +2,7 @@
 package doctorcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,7 +17,9 @@ import (
 	"github.com/fairlead/fairlead/bridge"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -38,7 +41,8 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Args:  cmdutil.RangeArgs(0, 0),
 		Long: `Check the installation for known problems and print a fix for each. The checks cover database
 privileges, clock skew, Clouddriver's tables and settings, certificates, the plugin, ports, and
-agent versions. The exit code is 6 if any check reports an error.
+agent versions. The output also shows the cache mode. The exit code is 6 if any check reports an
+error.
 
 By default, the bridge runs the checks. If the bridge does not start, pass its configuration with
 --config to run the checks locally. Pass --profile to also check Clouddriver's settings.
@@ -70,14 +74,15 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 		return err
 	}
 	var findings []doctor.Finding
+	response := &adminv1.DiagnoseResponse{}
 	if flags.configFile != "" {
-		findings = checkOffline(c.Context(), flags.configFile, profiles)
-	} else if findings, err = checkBridge(c.Context(), o, flags.agentsAddress, profiles); err != nil {
+		findings, response.CacheMode = checkOffline(c.Context(), flags.configFile, profiles)
+	} else if findings, response.CacheMode, err = checkBridge(c.Context(), o, flags.agentsAddress,
+		profiles); err != nil {
 		return err
 	}
 	findings = mergeFindings(findings)
 	errorCount := 0
-	response := &adminv1.DiagnoseResponse{}
 	for _, f := range findings {
 		if f.Level == doctor.Fault {
 			errorCount++
@@ -92,7 +97,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 		}
 	}
 	if err := o.Print(c.OutOrStdout(), response,
-		func(w io.Writer) { printFindings(w, response.GetFindings(), findings, flags.showAll) }); err != nil {
+		func(w io.Writer) { printFindings(w, response, findings, flags.showAll) }); err != nil {
 		return err
 	}
 	if errorCount == 0 {
@@ -101,8 +106,8 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
 }
 
-func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding, showAll bool) {
-	count := map[doctor.Level]int{}
+func printFindings(w io.Writer, response *adminv1.DiagnoseResponse, all []doctor.Finding, showAll bool) {
+	visible, count := response.GetFindings(), map[doctor.Level]int{}
 	for _, f := range all {
 		count[f.Level]++
 	}
@@ -113,6 +118,13 @@ func printFindings(w io.Writer, visible []*adminv1.Finding, all []doctor.Finding
 		output.PrintFinding(w, f, time.Now())
 	}
 	if len(visible) > 0 {
+		fmt.Fprintln(w)
+	}
+	if mode := response.GetCacheMode(); mode == config.CacheModePolling {
+		output.PrintRow(w, "mode", "polling: "+doctor.PollingLimits)
+		fmt.Fprintln(w)
+	} else if mode != "" {
+		output.PrintRow(w, "mode", mode+": agents watch their clusters, and bridges write Clouddriver's SQL cache")
 		fmt.Fprintln(w)
 	}
 	hint := " (use --all to show every check)"
@@ -174,7 +186,7 @@ func readProfiles(paths []string) (profiles []doctor.Profile, err error) {
 }
 
 // checkOffline runs the checks locally, for a bridge that does not start.
-func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) []doctor.Finding {
+func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) (_ []doctor.Finding, cacheMode string) {
 	cfg, err := bridge.LoadConfig(file)
 	if err != nil {
 		return []doctor.Finding{{
@@ -182,36 +194,40 @@ func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) [
 			Level: doctor.Fault,
 			Text:  err.Error(),
 			Fix:   "correct the file; run \"fairlead-bridge config keys\" to list all settings, or see docs/bridge-configuration.md",
-		}}
+		}}, ""
 	}
 	return append([]doctor.Finding{{
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid",
-	}}, bridge.DiagnoseOffline(ctx, cfg, profiles)...)
+	}}, bridge.DiagnoseOffline(ctx, cfg, profiles)...), cfg.Cache.Mode
 }
 
 // checkBridge fetches the findings of a running bridge and adds the checks that must run on this host.
 func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
-	profiles []doctor.Profile) ([]doctor.Finding, error) {
+	profiles []doctor.Profile) (_ []doctor.Finding, cacheMode string, err error) {
 	client, err := o.Client()
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	// Connect first, so that discovery time does not add to the uncertainty of the clock check.
 	if err := o.ConnectToBridgePod(ctx); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	start := time.Now()
 	response, err := client.Diagnose(ctx, connect.NewRequest(&adminv1.DiagnoseRequest{}))
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	// The bridge reads its clock just before it responds, so the measured offset is wrong by the transit time of the
 	// response. Use the duration of the whole call as an upper bound for that error.
 	elapsed := time.Since(start)
 	offset := time.Until(response.Msg.GetNow().AsTime())
+	database := response.Msg.GetDatabase()
 	local := &doctor.Target{
+		CacheMode: cmp.Or(response.Msg.GetCacheMode(), config.CacheModeSQL),
+		DatabaseLocation: dsn.Location{Product: database.GetProduct(), Address: database.GetAddress(),
+			Database: database.GetName(), Schema: database.GetSchema()},
 		Profiles: profiles,
 		Now:      time.Now(),
 		RemoteClocks: []doctor.RemoteClock{{
@@ -234,5 +250,5 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 			Fix:   f.GetFix(),
 		})
 	}
-	return findings, nil
+	return findings, local.CacheMode, nil
 }

@@ -21,19 +21,24 @@ func NewCommand(o *cmdutil.Options) *cobra.Command {
 		Long: `Write the files that add the Fairlead plugin and the bridge to Spinnaker, or that upgrade them.
 
 The command changes nothing in the cluster or in --base. It reads both to detect the method, the
-namespace, the database, and Clouddriver's layout, and shows each value with its source. Flags take
-precedence. With --offline, or without a kubeconfig, it reads only --base and lists the defaults
-that it assumed.
+namespace, the cache mode, the database, and Clouddriver's layout, and shows each value with its
+source. Flags take precedence. With --offline, or without a kubeconfig, it reads only --base and
+lists the defaults that it assumed.
 
-A first install includes a new encryption key. An upgrade keeps the installed key, database
-settings, agent address, load balancer, and bridge configuration. For an offline upgrade, pass
---existing-key and --bridge-config along with the flags of the first install.
+A first install includes a new encryption key. An upgrade keeps the installed key, cache mode,
+database settings, agent address, load balancer, and bridge configuration. For an offline upgrade,
+pass --existing-key and --bridge-config along with the flags of the first install.
 
 Methods:
   kustomize    A sidecar, for spinnaker-kustomize
   operator     A sidecar, for the Spinnaker Operator or the Armory Operator
   halyard      A sidecar, for Halyard
-  standalone   Bridges in a separate Deployment, for any of these tools`,
+  standalone   Bridges in a separate Deployment, for any of these tools
+
+Cache modes:
+  sql          Agents watch their clusters, and bridges write Clouddriver's SQL cache
+  polling      Clouddriver polls through the agents. Works with Redis, and needs a small MySQL,
+               MariaDB, or PostgreSQL database for the bridges`,
 		Example: `  # Install into a Spinnaker that runs from spinnaker-kustomize
   fairlead install --registry registry.example.com/fairlead --base ../spinnaker-kustomize \
     --output-dir ../fairlead-install
@@ -44,6 +49,11 @@ Methods:
     --output-dir fairlead-install --agent-address bridges.example.com \
     --load-balancer-source-range 10.0.0.0/8 \
     --service-annotation networking.gke.io/load-balancer-type=Internal
+
+  # Install into a Spinnaker that keeps its cache in Redis
+  fairlead install --registry registry.example.com/fairlead --base ~/.hal \
+    --output-dir fairlead-install --database-dsn postgres://fairlead@postgres:5432/fairlead \
+    --database-password-file password
 
   # Write merged copies of Halyard's files, without access to the cluster
   fairlead install --registry registry.example.com/fairlead --base ~/.hal --offline \
@@ -104,8 +114,9 @@ Methods:
 		"create a load balancer that accepts agents from this CIDR (repeatable)")
 	flags.StringArrayVar(&settings.ServiceAnnotations, "service-annotation", nil,
 		"KEY=VALUE for the Service that agents connect to (repeatable)")
+	flags.StringVar(&settings.CacheMode, "cache-mode", "", "sql or polling (default: the installed mode, or detected)")
 	flags.StringVar(&settings.DatabaseDSN, "database-dsn", "",
-		"JDBC URL or USER@tcp(HOST:3306)/DATABASE, without a password (default: detected)")
+		"JDBC URL, postgres:// URL, or USER@tcp(HOST:3306)/DATABASE, without a password (default: detected)")
 	flags.StringVar(&settings.DatabaseUser, "database-user", "", "database user (default: detected)")
 	flags.StringVar(&settings.DatabasePasswordFile, "database-password-file", "",
 		"file that contains the database password (default: detected)")
@@ -130,7 +141,9 @@ Methods:
 		"leave port 9091 and its Service to the Armory Scale Agent (default: detected)")
 	c.MarkFlagsMutuallyExclusive("database-password-file", "database-password-secret")
 	c.MarkFlagsMutuallyExclusive("database-ca-file", "database-ca-secret")
-	// Ignore the error, which occurs only if the flag does not exist.
+	// Ignore the errors, which occur only if a flag does not exist.
+	_ = c.RegisterFlagCompletionFunc("cache-mode",
+		cobra.FixedCompletions(install.CacheModes(), cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("method",
 		cobra.FixedCompletions(install.MethodNames(), cobra.ShellCompDirectiveNoFileComp))
 	return c

@@ -46,6 +46,10 @@ func printInstallResult(o *cmdutil.Options, out io.Writer, result *install.Resul
 	fmt.Fprintln(out)
 	printParagraph(out, "", fmt.Sprintf("Wrote %d files for Fairlead %s to %s. Its optional directory has monitoring, "+
 		"network policies, and the uninstall Job.", len(result.Files), release.Version, directory))
+	for _, note := range result.Notes {
+		fmt.Fprintln(out)
+		printParagraph(out, "", note)
+	}
 	for _, warning := range result.Warnings {
 		fmt.Fprintln(out)
 		printParagraph(out, "Warning: ", warning)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/uninstall"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -25,6 +26,12 @@ import (
 // ExitDataRemains is the exit code of "fairlead uninstall --check" if Fairlead data remains. If the check itself fails,
 // the exit code is 1.
 const ExitDataRemains cmdutil.SilentExitError = 2
+
+// pollingNotice says what an uninstall leaves in Clouddriver's cache in polling mode.
+const pollingNotice = `Clouddriver's cache was not checked or changed, because the bridges use polling mode.
+It keeps the polled resources, as it does for any removed account. In Redis, these are the keys that
+contain "kubernetes.v2:" and the account's name.
+`
 
 // NewCommand returns the "uninstall" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
@@ -45,7 +52,10 @@ something remains, and 1 if the check fails. For each ACCOUNT argument, it also 
 types in Clouddriver's cache.
 
 --accounts requires a running bridge. --tables and --check connect directly to the database. For
-those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
+those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.
+
+In polling mode, Clouddriver writes its own cache, so no step reads or deletes cached data. For
+--tables and --check, set FAIRLEAD_CACHE_MODE=polling unless the configuration has the mode.`,
 		Example: `  # Release all accounts while the bridges are running
   fairlead uninstall --accounts --yes
 
@@ -98,6 +108,11 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 	if err != nil {
 		return err
 	}
+	status, err := client.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
+	if err != nil {
+		return err
+	}
+	isPolling := status.Msg.GetCacheMode() == config.CacheModePolling
 	list, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
 		return err
@@ -120,7 +135,11 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 			continue
 		}
 		released++
-		fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
+		if isPolling {
+			fmt.Fprintf(out, "Released account %s.\n", a.GetName())
+		} else {
+			fmt.Fprintf(out, "Released account %s (%d cache rows deleted).\n", a.GetName(), response.Msg.GetRowsDeleted())
+		}
 	}
 	// Restore the kubeconfigs of inactive accounts in Clouddriver's account storage, where "account seal" may have
 	// replaced them with a reference to Fairlead's copy. Accounts that have no such reference do not count as failures.
@@ -145,8 +164,13 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 			len(failed))
 		return errors.Join(failed...)
 	}
-	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n"+
-		"  fairlead uninstall --tables --yes\n", output.Pluralize(released, "account"))
+	next := "fairlead uninstall --tables --yes"
+	if isPolling {
+		next = "FAIRLEAD_CACHE_MODE=polling " + next
+		fmt.Fprint(out, pollingNotice)
+	}
+	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n  %s\n",
+		output.Pluralize(released, "account"), next)
 	return nil
 }
 
@@ -158,6 +182,9 @@ func printRemainingData(c *cobra.Command, database *uninstall.Database, accounts
 	}
 	var out strings.Builder
 	defer func() { fmt.Fprint(c.OutOrStdout(), output.Sanitize(out.String())) }()
+	if database.IsPolling() {
+		out.WriteString(pollingNotice)
+	}
 	if remaining.IsEmpty() {
 		fmt.Fprintf(&out, "No Fairlead data remains in %s.\n", database.Address())
 		return nil
@@ -170,6 +197,8 @@ func printRemainingData(c *cobra.Command, database *uninstall.Database, accounts
 		cached := "nothing in Clouddriver's cache"
 		if types := remaining.CachedTypesByAccount[a]; len(types) > 0 {
 			cached = "in Clouddriver's cache: " + strings.Join(types, ", ")
+		} else if database.IsPolling() {
+			cached = "still registered"
 		}
 		fmt.Fprintf(&out, "  account %s, %s\n", a, cached)
 	}

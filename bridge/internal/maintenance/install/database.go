@@ -2,7 +2,6 @@ package install
 
 import (
 	"fmt"
-	"net"
 	"path"
 	"strings"
 
@@ -11,8 +10,8 @@ import (
 
 const (
 	dsnFormat         = "USER@tcp(HOST:3306)/DATABASE"
+	postgresDSNFormat = "postgres://USER@HOST:5432/DATABASE"
 	passwordFlagsHint = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
-	sqlGuideURL       = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
 
 	// databaseSecretName is the name of the generated Secret that holds the database password and CA. It is not
 	// generated if both values come from existing Secrets. The encryption key has a separate Secret, so that a password
@@ -22,7 +21,7 @@ const (
 	caCertSecretKey    = "ca.crt"
 )
 
-// databaseSettings describe how bridges connect to Clouddriver's database.
+// databaseSettings describe how bridges connect to their database, which is Clouddriver's in SQL mode.
 type databaseSettings struct {
 	dsn, tableNamespace string
 	// trustStoreOption is the JDBC option with the CAs that bridges need, if the user has not provided them.
@@ -52,9 +51,6 @@ func (s secretKeyRef) mountedFilePath() string { return path.Join(secretMountPat
 
 func (p *plan) resolveDatabase() error {
 	p.database.generatedSecretData = map[string][]byte{}
-	if err := p.checkSQLCache(); err != nil {
-		return err
-	}
 	for _, step := range []func() error{p.resolveDSN, p.resolvePassword, p.resolveCA} {
 		if err := step(); err != nil {
 			return err
@@ -66,29 +62,7 @@ func (p *plan) resolveDatabase() error {
 			p.recordSetting("Table namespace", namespace.text, namespace.origin)
 		}
 	}
-	return p.checkDatabaseHost()
-}
-
-// checkSQLCache returns an error if Clouddriver does not keep its cache in an SQL database.
-func (p *plan) checkSQLCache() error {
-	c := p.clouddriverConfig
-	if c == nil {
-		return nil
-	}
-	if !c.isTrue("sql.enabled") || !c.isTrue("sql.cache.enabled") {
-		if c.err != nil {
-			return c.err
-		}
-		if len(c.keysWithPrefix("spring.cloud.config")) == 0 {
-			return fmt.Errorf("the Clouddriver in %s keeps its cache in Redis (sql.enabled and sql.cache.enabled are not "+
-				"both true), but Fairlead requires MySQL, MariaDB or PostgreSQL; move the cache first: %s", p.configSource, sqlGuideURL)
-		}
-		if p.DatabaseDSN == "" {
-			return invalidOptionf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
-				"server; pass --database-dsn %s", dsnFormat)
-		}
-	}
-	return nil
+	return p.checkDatabase()
 }
 
 // defaultPoolPrefix finds the connection pool that Clouddriver's cache uses, and returns the prefix of the pool's
@@ -122,12 +96,8 @@ func (c *springConfig) databaseUserPrefix() string {
 	return c.defaultPoolPrefix()
 }
 
-// usesPostgres reports whether Clouddriver's cache is in PostgreSQL.
-func (c *springConfig) usesPostgres() bool {
-	// Ignore unresolvable placeholders in the URL here. resolveDSN reports them if it needs the URL.
-	c, pool := c.ignoringErrors(), c.defaultPoolPrefix()
-	return dsn.IsPostgres(c.get(pool+".jdbcUrl").text) || strings.EqualFold(c.get(pool+".dialect").text, "POSTGRES")
-}
+// usesPostgres reports whether Clouddriver's database is PostgreSQL.
+func (c *springConfig) usesPostgres() bool { return c.databaseProduct() == dsn.PostgreSQL }
 
 // isEncrypted reports whether a value refers to one of Spinnaker's secret engines, such as S3 or Vault.
 func isEncrypted(value string) bool {
@@ -187,6 +157,10 @@ func dsnUser(text string) string {
 
 // clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
 func (p *plan) clouddriverPassword() (springProperty, error) {
+	if !p.mayUseClouddriverPassword() {
+		return springProperty{}, invalidOptionf("cannot detect the password for the bridges' database, because it is not "+
+			"Clouddriver's database; %s", passwordFlagsHint)
+	}
 	user := dsnUser(p.database.dsn)
 	for _, account := range []string{p.clouddriverConfig.databaseUserPrefix(),
 		p.clouddriverConfig.defaultPoolPrefix(), "sql.migration"} {
@@ -286,29 +260,4 @@ func (p *plan) referenceExistingSecret(setting string, ref secretKeyRef, source 
 	}
 	p.recordSetting(setting, ref.String(), source)
 	return &ref, nil
-}
-
-// checkDatabaseHost checks whether the database address is a loopback address. Such an address indicates a database
-// proxy in Clouddriver's pod, which other pods cannot reach. If the address was detected for standalone bridges,
-// checkDatabaseHost returns an error. Otherwise, it adds a warning.
-func (p *plan) checkDatabaseHost() error {
-	cfg, err := dsn.Parse(p.database.dsn, dsn.Settings{})
-	if err != nil {
-		return invalidOptionf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
-	}
-	if c := p.clouddriverConfig; c != nil && c.usesPostgres() && !cfg.IsPostgres {
-		return invalidOptionf("Clouddriver uses PostgreSQL, but the bridges would use MySQL at %s; pass Clouddriver's "+
-			"jdbcUrl as --database-dsn", cfg.Address)
-	}
-	host, _, _ := net.SplitHostPort(cfg.Address)
-	switch {
-	case host != "localhost" && !net.ParseIP(host).IsLoopback():
-	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
-		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
-			"--database-dsn with an address that other pods can reach", cfg.Address)
-	default:
-		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.",
-			cfg.Address)
-	}
-	return nil
 }

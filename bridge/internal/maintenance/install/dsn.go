@@ -30,17 +30,19 @@ func (p *plan) resolveDSN() error {
 		if settings.HasCA { // An earlier run may have detected a weaker mode, which a bridge rejects with a CA file.
 			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
 		}
-		if err := p.setDSN(text, settings, previousBridgeSource); err != nil {
-			return err
+		return p.setDSN(text, settings, previousBridgeSource)
+	case p.cache.isPolling() && !p.clouddriverConfig.hasDatabase():
+		reason := "polling mode needs"
+		if p.cache.clouddriver == redisCache {
+			reason = "the Clouddriver in " + p.configSource + " keeps its cache in Redis, so the bridges use " +
+				"polling mode and need"
 		}
-		c := p.clouddriverConfig.ignoringErrors()
-		url, err := dsn.Parse(c.get(c.databaseUserPrefix()+".jdbcUrl").text, dsn.Settings{User: defaultDatabaseUser})
-		installed, _ := dsn.Parse(p.database.dsn, dsn.Settings{})
-		if err == nil && installed != nil && (installed.Address != url.Address || installed.Database != url.Database) {
-			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
-				"--database-dsn.", url.Address, url.Database)
-		}
-		return nil
+		return invalidOptionf("%s a small MySQL, MariaDB or PostgreSQL database for Fairlead's own tables; pass "+
+			"--database-dsn %s or --database-dsn %s, and --database-password-file FILE", reason, dsnFormat,
+			postgresDSNFormat)
+	case p.clouddriverConfig != nil && p.cache.clouddriver == unknownCache:
+		return invalidOptionf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
+			"server; pass --database-dsn %s", dsnFormat)
 	case p.clouddriverConfig != nil:
 		return p.detectDSN()
 	}
@@ -61,7 +63,7 @@ func (p *plan) dsnSettings() dsn.Settings {
 
 // clouddriverUser returns the database user in Clouddriver's settings, or "" if it cannot be read.
 func (p *plan) clouddriverUser() string {
-	if p.clouddriverConfig == nil {
+	if p.clouddriverConfig == nil || p.cache.isPolling() && !p.clouddriverConfig.hasDatabase() {
 		return ""
 	}
 	c := p.clouddriverConfig.ignoringErrors()

@@ -10,7 +10,9 @@ type Result struct {
 	// Files are the paths of the generated files, relative to the output directory.
 	Files    []string `json:"files"`
 	Warnings []string `json:"warnings,omitempty"`
-	Steps    []Step   `json:"steps"`
+	// Notes explain the consequences of a setting.
+	Notes []string `json:"notes,omitempty"`
+	Steps []Step   `json:"steps"`
 }
 
 // Setting is a value that was used to generate the files. Source names the flag or resource that supplied the value.

@@ -77,7 +77,7 @@ func (p *plan) renderOptionalManifests(files fileSet) error {
 	container := listItems(nodeAt(pod, "containers"))[0]
 	removeKeys(pod, "volumes")
 	removeKeys(container, "volumeMounts")
-	setVariables(container, p.databaseVariables())
+	setVariables(container, p.uninstallVariables())
 	// Keep the hash suffix in the Secret names, because the uninstall Job is applied without kustomize.
 	p.mountDatabaseSecrets(pod, container, func(name string) string { return name })
 	p.customizePodSpec(pod)
@@ -106,7 +106,7 @@ func (p *plan) bridgeVariables() []envVar {
 		envVar{agentTLSNamesEnvVar, strings.Join(p.agentAccess.tlsNames, ",")}, envVar{advertiseAddressEnvVar,
 			p.agentAccess.advertiseAddress},
 		envVar{registryEnvVar, p.Registry}, envVar{pullSecretEnvVar, p.pullSecret},
-		envVar{healthFailAfterEnvVar, p.healthFailAfter})
+		envVar{healthFailAfterEnvVar, p.healthFailAfter}, envVar{cacheModeEnvVar, p.cache.variable})
 	if p.agentAccess.coexistsWithArmory {
 		variables = append(variables, envVar{listenAddressEnvVar, ":" + strconv.Itoa(armoryCoexistencePort)})
 	}

@@ -55,6 +55,8 @@ type Options struct {
 	LoadBalancerSourceRanges []string
 	ServiceAnnotations       []string
 
+	// CacheMode is one of CacheModes.
+	CacheMode              string
 	DatabaseDSN            string
 	DatabaseUser           string
 	DatabasePasswordFile   string
@@ -78,6 +80,10 @@ type Options struct {
 func (o *Options) Validate() error {
 	if o.Method != "" && !slices.Contains(MethodNames(), string(o.Method)) {
 		return invalidOptionf("--method: unknown method %q; valid methods are %s", o.Method, strings.Join(MethodNames(), ", "))
+	}
+	if o.CacheMode != "" && !slices.Contains(CacheModes(), o.CacheMode) {
+		return invalidOptionf("--cache-mode: unknown mode %q; use sql, or polling if Clouddriver keeps its cache in Redis",
+			o.CacheMode)
 	}
 	if o.Registry == "" {
 		return invalidOptionf(`--registry is required; specify the registry that "make push" uploaded the images to, ` +

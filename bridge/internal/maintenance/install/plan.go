@@ -63,6 +63,7 @@ type plan struct {
 	// is installed.
 	bridgeConfig  []byte
 	encryptionKey encryptionKey
+	cache         cacheSettings
 	database      databaseSettings
 	agentAccess   agentAccess
 
@@ -83,6 +84,8 @@ func newPlan(ctx context.Context, options Options) (p *plan, err error) {
 		func() error { return p.readConfig(ctx) },
 		p.resolveClouddriverServices,
 		func() error { return p.resolveKey(ctx) },
+		p.readBridgeConfig,
+		p.resolveCacheMode,
 		p.resolveDatabase,
 		func() error { return p.resolveUserAndGroupIDs(ctx) },
 		p.resolveRemainingSettings,
@@ -326,7 +329,7 @@ func parseID(text string) *int64 {
 	return &id
 }
 
-// resolveRemainingSettings resolves Fiat's URL, the plugin directory, the pull secret and the bridge configuration.
+// resolveRemainingSettings resolves Fiat's URL, the plugin directory and the pull secret.
 func (p *plan) resolveRemainingSettings() error {
 	fiat := springProperty{text: p.FiatURL, origin: "--fiat-url"}
 	if fiat.text == "" {
@@ -365,7 +368,7 @@ func (p *plan) resolveRemainingSettings() error {
 	} else if p.pullSecret = p.previousBridge.envValue(pullSecretEnvVar); p.pullSecret != "" {
 		p.recordSetting("Image pull secret", p.pullSecret, previousBridgeSource)
 	}
-	return p.resolveBridgeConfig()
+	return nil
 }
 
 // pluginsDirectory returns Clouddriver's plugins-root-path after the install.
@@ -393,7 +396,7 @@ func (p *plan) warnAboutHiddenPlugins() {
 	}
 }
 
-func (p *plan) resolveBridgeConfig() (err error) {
+func (p *plan) readBridgeConfig() (err error) {
 	const setting = "Bridge configuration"
 	if p.BridgeConfigFile != "" {
 		if p.bridgeConfig, err = os.ReadFile(p.BridgeConfigFile); err == nil {

@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
 const previousBridgeSource = "the installed bridge"
@@ -101,4 +103,41 @@ func (p *plan) warnAboutDroppedVariables(files fileSet) {
 		p.warn("The installed bridge sets %s, and the new files do not. Move these settings to the bridge "+
 			"configuration and pass it with --bridge-config.", strings.Join(dropped, ", "))
 	}
+}
+
+// installedVariable returns the value of a variable of the installed bridge, which it looks for in the cluster and then
+// in Halyard's configuration. found is false if neither has a bridge.
+func (p *plan) installedVariable(name string) (value, source string, found bool) {
+	if p.previousBridge != nil {
+		return p.previousBridge.envValue(name), previousBridgeSource, true
+	}
+	if p.base.halyard != nil {
+		for _, sidecars := range mappingEntries(nodeAt(p.base.halyard.deploymentEnvironment(), "sidecars")) {
+			if bridge := findItem(sidecars, bridgeContainerName); bridge != nil {
+				return scalarAt(bridge, "env", name), "--base", true
+			}
+		}
+	}
+	return "", "", false
+}
+
+// configuredValue returns a setting of a bridge configuration, or "" if it is not set.
+func configuredValue(bridgeConfig []byte, section, key string) string {
+	root, err := textfile.ParseYAMLDocument(bridgeConfigFile, bridgeConfig)
+	if err != nil {
+		return ""
+	}
+	for _, path := range [][]string{{section, key}, {section + "." + key}} {
+		if entry := yamltree.Lookup(root, path...); entry != nil && !yamltree.IsNull(entry.Value) {
+			return strings.TrimSpace(entry.Value.Value)
+		}
+	}
+	return ""
+}
+
+// isReplacedByBridgeConfig reports whether the user has moved a variable of the installed bridge to the bridge
+// configuration.
+func (p *plan) isReplacedByBridgeConfig(variable string) bool {
+	return variable == healthFailAfterEnvVar && configuredValue(p.bridgeConfig, "health", "failAfter") != "" ||
+		variable == cacheModeEnvVar && configuredValue(p.bridgeConfig, "cache", "mode") != ""
 }

@@ -1,8 +1,9 @@
-// Package uninstall removes Fairlead's data from Clouddriver's database, and reports what is left. It connects directly
+// Package uninstall removes Fairlead's data from the bridges' database, and reports what is left. It connects directly
 // to the database, and is meant to run after all bridges have stopped.
 //
 // Clouddriver's cache tables are never dropped, even if they are empty. Clouddriver also uses those tables, and a
-// running Clouddriver does not recreate a dropped table.
+// running Clouddriver does not recreate a dropped table. In polling mode, they are neither read nor written, because
+// Clouddriver wrote all of their rows.
 package uninstall
 
 import (
@@ -17,13 +18,15 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Database is Clouddriver's database, accessed with a bridge's settings.
+// Database is the bridges' database, accessed with a bridge's settings.
 type Database struct {
-	store  *store.Store
-	writer *cache.Writer
+	store   *store.Store
+	writer  *cache.Writer
+	polling bool
 }
 
 // Open reads the database settings from a bridge configuration. It does not connect to the database.
@@ -31,6 +34,9 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 	cfg, err := config.LoadDatabase(file, os.LookupEnv)
 	if err != nil {
 		return nil, err
+	}
+	if mode := cfg.Cache.Mode; mode != config.CacheModeSQL && !cfg.Cache.IsPolling() {
+		return nil, fmt.Errorf(`cache.mode: invalid value %q: must be the bridges' mode, "sql" or "polling"`, mode)
 	}
 	if _, err := cfg.Database.Password(); err != nil {
 		return nil, err
@@ -44,7 +50,7 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Database{store: s, writer: cache.New(cache.Options{
+	return &Database{store: s, polling: cfg.Cache.IsPolling(), writer: cache.New(cache.Options{
 		Store:          s,
 		TableNamespace: cfg.Cache.TableNamespace,
 		Log:            log,
@@ -55,10 +61,15 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 func (d *Database) Close() error { return d.store.Close() }
 
 // CheckConnection returns an error if the database does not respond promptly.
-func (d *Database) CheckConnection(ctx context.Context) error { return d.store.CheckConnection(ctx) }
+func (d *Database) CheckConnection(ctx context.Context) error {
+	return doctor.AddCertificateFix(d.store.CheckConnection(ctx))
+}
 
 // Address returns the database address for display.
 func (d *Database) Address() string { return d.store.Address() }
+
+// IsPolling reports whether the bridges ran in polling mode.
+func (d *Database) IsPolling() bool { return d.polling }
 
 // Leftovers lists what is left of Fairlead in a database.
 type Leftovers struct {
@@ -125,7 +136,12 @@ func (d *Database) runningBridges(ctx context.Context) ([]string, error) {
 }
 
 func (d *Database) accountsWithKubeconfigReferences(ctx context.Context) ([]string, error) {
-	return d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
+	names, err := d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
+	// In polling mode, the user needs no access to Clouddriver's tables, and then cannot have sealed any account.
+	if d.polling && store.IsAccessDenied(err) {
+		return nil, nil
+	}
+	return names, err
 }
 
 // declaredAccounts returns the accounts that agents declared. It omits the accounts that were returned to Clouddriver's
@@ -140,6 +156,9 @@ func (d *Database) declaredAccounts(ctx context.Context) ([]string, error) {
 
 // cachedTypes returns the resource types for which Clouddriver's cache holds rows or links of an account.
 func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, error) {
+	if d.polling {
+		return nil, nil
+	}
 	groups, err := d.writer.StoredGroups(ctx, account)
 	if err != nil {
 		return nil, err
@@ -151,10 +170,10 @@ func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, e
 	return slices.Sorted(maps.Keys(types)), nil
 }
 
-// RemoveFairleadData deletes the cached rows and links of all accounts that are still registered with Fairlead, and
-// then drops Fairlead's tables. It calls progress after each step. It fails if a bridge is running, or if a Clouddriver
-// account references a kubeconfig in those tables. It is safe to call again after a failure.
-func (d *Database) RemoveFairleadData(ctx context.Context, progress func(step string)) (err error) {
+// RemoveFairleadData deletes the cached rows and links of all accounts that are still registered with Fairlead, except
+// in polling mode, and then drops Fairlead's tables. It calls progress after each step. It fails if a bridge is
+// running, or if a Clouddriver account references a kubeconfig in those tables. It is safe to retry after a failure.
+func (d *Database) RemoveFairleadData(ctx context.Context, progress func(step string)) error {
 	bridges, err := d.runningBridges(ctx)
 	if err != nil {
 		return err
@@ -170,6 +189,20 @@ func (d *Database) RemoveFairleadData(ctx context.Context, progress func(step st
 		return fmt.Errorf("cannot drop the tables because they hold the only copy of the kubeconfigs for %s; start a bridge and run \"fairlead account unseal\", or delete these accounts in Clouddriver",
 			strings.Join(references, ", "))
 	}
+	if !d.polling {
+		if err := d.removeCachedRows(ctx, progress); err != nil {
+			return err
+		}
+	}
+	if err := d.store.DropFairleadTables(ctx); err != nil {
+		return err
+	}
+	progress("dropped the fairlead_* tables")
+	return nil
+}
+
+// removeCachedRows deletes the cached rows and links of all accounts that are still registered with Fairlead.
+func (d *Database) removeCachedRows(ctx context.Context, progress func(step string)) (err error) {
 	accounts, err := d.declaredAccounts(ctx)
 	if err != nil {
 		return err
@@ -188,9 +221,5 @@ func (d *Database) RemoveFairleadData(ctx context.Context, progress func(step st
 		}
 		progress(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
 	}
-	if err := d.store.DropFairleadTables(ctx); err != nil {
-		return err
-	}
-	progress("dropped the fairlead_* tables")
 	return nil
 }

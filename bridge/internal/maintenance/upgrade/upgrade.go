@@ -33,7 +33,7 @@ func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
 		return findings, err
 	}
 	if err := s.CheckConnection(ctx); err != nil {
-		return findings, errors.Join(err, s.Close())
+		return findings, errors.Join(doctor.AddCertificateFix(err), s.Close())
 	}
 	databaseFindings, err := checkDatabase(ctx, s)
 	if err != nil {

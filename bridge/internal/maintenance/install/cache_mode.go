@@ -1,0 +1,128 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+)
+
+const (
+	cacheModeEnvVar = "FAIRLEAD_CACHE_MODE"
+	sqlGuideURL     = "https://spinnaker.io/docs/setup/productionize/persistence/clouddriver-sql/"
+)
+
+// CacheModes returns the values of --cache-mode.
+func CacheModes() []string { return []string{config.CacheModeSQL, config.CacheModePolling} }
+
+// cacheKind is where Clouddriver keeps its cache.
+type cacheKind int
+
+const (
+	unknownCache cacheKind = iota
+	sqlCache
+	redisCache // also the in-memory cache, which needs the same mode
+)
+
+// cacheSettings describe how resources reach Clouddriver's cache.
+type cacheSettings struct {
+	clouddriver cacheKind
+	mode        string
+	// installedMode is empty on a first install.
+	installedMode string
+	// variable is the value of cacheModeEnvVar. It is empty if the output does not set the variable.
+	variable string
+}
+
+func (c cacheSettings) isPolling() bool { return c.mode == config.CacheModePolling }
+
+// cacheKind returns where Clouddriver keeps its cache. It accepts a nil receiver.
+func (c *springConfig) cacheKind() cacheKind {
+	switch {
+	case c == nil:
+		return unknownCache
+	case c.isTrue("sql.enabled") && c.isTrue("sql.cache.enabled"):
+		return sqlCache
+	case len(c.keysWithPrefix("spring.cloud.config")) > 0:
+		return unknownCache
+	}
+	return redisCache
+}
+
+// resolveCacheMode selects the mode from the flag, the bridge configuration, the installed bridge or Clouddriver's
+// settings. An upgrade never leaves polling mode by itself, because SQL mode may need another database.
+func (p *plan) resolveCacheMode() error {
+	const setting = "Cache mode"
+	c := &p.cache
+	if c.clouddriver = p.clouddriverConfig.cacheKind(); p.clouddriverConfig != nil && p.clouddriverConfig.err != nil {
+		return p.clouddriverConfig.err
+	}
+	configured := configuredValue(p.bridgeConfig, "cache", "mode")
+	installed, source, isUpgrade := p.installedVariable(cacheModeEnvVar)
+	if isUpgrade {
+		installedConfig, err := p.readSecretOrConfigMap(objectRef{configMapKind, bridgeConfigMap})
+		if err != nil {
+			return err
+		}
+		c.installedMode = cmp.Or(installed, configuredValue(installedConfig[bridgeConfigFile], "cache", "mode"),
+			config.CacheModeSQL)
+	}
+	switch {
+	case p.CacheMode != "":
+		c.mode, source = p.CacheMode, "--cache-mode"
+		if configured != "" && configured != c.mode {
+			p.warn("--cache-mode overrides cache.mode in the bridge configuration. Remove that setting.")
+		}
+	case configured != "" && (p.BridgeConfigFile != "" || installed == ""):
+		c.mode, source, installed = configured, "cache.mode in the bridge configuration", ""
+	case c.clouddriver == redisCache:
+		c.mode, source = config.CacheModePolling, "Clouddriver does not use its SQL cache"
+	case isUpgrade:
+		c.mode = c.installedMode
+	case c.clouddriver == sqlCache:
+		c.mode, source = config.CacheModeSQL, "Clouddriver uses its SQL cache"
+	default:
+		c.mode = config.CacheModeSQL
+		p.recordDefault(setting, c.mode, "--cache-mode")
+		return nil
+	}
+	switch {
+	case !c.isPolling() && c.mode != config.CacheModeSQL:
+		return invalidOptionf("%s: unknown cache mode %q; pass --cache-mode sql or --cache-mode polling", source, c.mode)
+	case !c.isPolling() && c.clouddriver == redisCache:
+		return invalidOptionf("%s selects SQL mode, but the Clouddriver in %s keeps its cache in Redis (sql.enabled and "+
+			"sql.cache.enabled are not both true); pass --cache-mode polling, or move the cache first: %s", source,
+			p.configSource, sqlGuideURL)
+	}
+	// The variable overrides the bridge configuration, so omit it if that selects the same mode. Keep an installed
+	// variable, because some operators never remove one.
+	if installed != "" || c.mode != cmp.Or(configured, config.CacheModeSQL) {
+		c.variable = c.mode
+	}
+	p.recordSetting(setting, c.mode, source)
+	p.explainPolling()
+	return nil
+}
+
+// explainPolling adds notes about the limits of polling mode, and the way to SQL mode.
+func (p *plan) explainPolling() {
+	if !p.cache.isPolling() {
+		return
+	}
+	move := fmt.Sprintf("To move to SQL mode later, enable Clouddriver's SQL cache on the bridges' database (%s), and "+
+		"run this command again with --cache-mode sql.", sqlGuideURL)
+	if p.cache.clouddriver == sqlCache {
+		move = "Clouddriver uses its SQL cache. To move to SQL mode, run this command again with --cache-mode sql."
+	}
+	p.result.Notes = append(p.result.Notes, "In polling mode, "+doctor.PollingLimits+".",
+		move+" Agents need no change.")
+}
+
+// uninstallVariables returns the variables of the uninstall Job, which does not read the bridge configuration.
+func (p *plan) uninstallVariables() []envVar {
+	if p.cache.isPolling() {
+		return append(p.databaseVariables(), envVar{cacheModeEnvVar, p.cache.mode})
+	}
+	return p.databaseVariables()
+}

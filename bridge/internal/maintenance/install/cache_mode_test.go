@@ -1,0 +1,156 @@
+package install
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+)
+
+const ownDSN = "fairlead@tcp(small:3306)/fairlead"
+
+func passwordFile(t *testing.T) string {
+	return filepath.Join(writeTree(t, t.TempDir(), map[string]string{"password": "password-from-file"}), "password")
+}
+
+// redisBase returns a spinnaker-kustomize whose Clouddriver has no SQL settings.
+func redisBase(t *testing.T) string {
+	return writeTree(t, overlayBase(t, ""), map[string]string{
+		"upstream/components/mariadb/files/clouddriver.yml": "redis: {enabled: true}"})
+}
+
+// installedPolling returns the resources of an install on Redis.
+func installedPolling(t *testing.T, dsn string) objectSet {
+	return run(t, Options{BasePath: redisBase(t), DatabaseDSN: dsn, DatabasePasswordFile: passwordFile(t)}).build()
+}
+
+func expectSameKey(t *testing.T, before, after objectSet) {
+	t.Helper()
+	expectEqual(t, "key Secret", toYAML(t, decode[corev1.Secret](t, after, "Secret", keySecretName)),
+		toYAML(t, decode[corev1.Secret](t, before, "Secret", keySecretName)))
+}
+
+// expectOnlyAddressWarning checks for the warning of every run without --agent-address, and no other.
+func (o output) expectOnlyAddressWarning() {
+	o.t.Helper()
+	if len(o.Warnings) != 1 || !strings.Contains(o.Warnings[0], "--agent-address") {
+		o.t.Errorf("unexpected warnings: %q", o.Warnings)
+	}
+}
+
+func TestUpgrade_KeepsPollingMode(t *testing.T) {
+	installed := installedPolling(t, ownDSN)
+	cluster := fakeCluster{objects: installed}.start(t)
+	upgrade := run(t, Options{BasePath: redisBase(t), Cluster: cluster})
+	expectEqual(t, "resources after the upgrade", toYAML(t, upgrade.build()), toYAML(t, installed))
+
+	upgrade = run(t, Options{BasePath: releasedBase, Cluster: cluster})
+	upgrade.expect("Cache mode", "polling", previousBridgeSource)
+	upgrade.expect("Database", ownDSN, previousBridgeSource)
+	expectContains(t, fmt.Sprint(upgrade.Notes), "Clouddriver uses its SQL cache", "--cache-mode sql")
+	upgrade.expectOnlyAddressWarning()
+}
+
+func TestUpgrade_MovesToSQLModeOnlyWithClouddriversDatabase(t *testing.T) {
+	installed := installedPolling(t, ownDSN)
+	options := Options{BasePath: releasedBase, CacheMode: "sql", Cluster: fakeCluster{objects: installed}.start(t),
+		Registry: testRegistry, OutputDir: filepath.Join(t.TempDir(), "out")}
+	_, err := Run(t.Context(), options)
+	expectContains(t, fmt.Sprint(err), "clouddriver at mariadb:3306", "fairlead at small:3306", "--database-dsn")
+
+	options.DatabaseDSN = "jdbc:mysql://mariadb:3306/clouddriver"
+	out := run(t, options)
+	expectContains(t, out.Steps[0].Description, "copy the fairlead_* tables from the MySQL database fairlead at small")
+	expectSameKey(t, installed, out.build())
+	_, bridge := bridgeOf(t, out.build(), "clouddriver")
+	expectEqual(t, "mode", literalEnvValue(bridge, cacheModeEnvVar), "sql")
+	expectEqual(t, "user", dsnUser(literalEnvValue(bridge, dsnEnvVar)), "clouddriver_migrate")
+	out.expectOnlyAddressWarning()
+	if strings.Contains(out.read(uninstallFile), cacheModeEnvVar) || len(out.Notes) > 0 {
+		t.Errorf("polling mode remains: %v\n%s", out.Notes, out.read(uninstallFile))
+	}
+}
+
+func TestUpgrade_WarnsThatTablesCannotMoveBetweenProducts(t *testing.T) {
+	out := run(t, Options{BasePath: releasedBase, CacheMode: "sql", DatabaseDSN: "jdbc:mysql://mariadb/clouddriver",
+		Cluster: fakeCluster{objects: installedPolling(t, "postgres://fairlead@small/fairlead")}.start(t)})
+	expectContains(t, fmt.Sprint(out.Warnings), "cannot be copied to MySQL", "every agent must join again")
+}
+
+func TestUpgrade_SwitchesModesOnOneDatabase(t *testing.T) {
+	first := run(t, Options{BasePath: releasedBase}).build()
+	installed := first
+	for _, mode := range []string{"polling", "sql"} {
+		out := run(t, Options{BasePath: releasedBase, CacheMode: mode,
+			Cluster: fakeCluster{objects: installed}.start(t)})
+		installed = out.build()
+		_, bridge := bridgeOf(t, installed, "clouddriver")
+		expectEqual(t, "mode", literalEnvValue(bridge, cacheModeEnvVar), mode)
+		out.expectOnlyAddressWarning()
+		expectSameKey(t, first, installed)
+	}
+}
+
+func TestUpgrade_MovesOperatorToSQLMode(t *testing.T) {
+	base := spinnakerServiceFile(t)
+	first := run(t, Options{BasePath: base, CacheMode: "polling"}).build()
+	deployment := applyPatches(t, first)
+	expectEqual(t, "mode", literalEnvValue(findContainer(deployment, bridgeContainerName), cacheModeEnvVar), "polling")
+	deployment.OwnerReferences = []metav1.OwnerReference{{Kind: spinnakerServiceKind}}
+	installed := slices.Concat(first, parseObjects(t, toYAML(t, deployment)),
+		halyardService(t, "delivery", "clouddriver", sqlProfile)[1:])
+
+	moved := run(t, Options{BasePath: base, CacheMode: "sql",
+		Cluster: fakeCluster{objects: installed}.start(t)}).build()
+	expectEqual(t, "mode", literalEnvValue(findContainer(applyPatches(t, moved), bridgeContainerName), cacheModeEnvVar),
+		"sql")
+	expectSameKey(t, first, moved)
+}
+
+func TestUpgrade_MovesHalyardToSQLMode(t *testing.T) {
+	home := halyardHome(t, false)
+	first := run(t, Options{BasePath: home, CacheMode: "polling"})
+	merged, err := os.ReadFile(filepath.Join(first.dir, "halyard/config"))
+	must.NoError(t, err)
+	writeTree(t, home, map[string]string{"config": string(merged)})
+	for flag, want := range map[string]string{"": "polling", "sql": "sql"} {
+		out := run(t, Options{BasePath: home, CacheMode: flag, UseExistingKey: true})
+		expectContains(t, out.read("halyard/config"), cacheModeEnvVar+`: "`+want+`"`)
+		expectEqual(t, "variables", strings.Count(out.read("halyard/config"), cacheModeEnvVar), 1)
+		expectEqual(t, "new key", slices.Contains(out.Files, keyFile), false)
+	}
+}
+
+func TestCacheMode_ComesFromTheBridgeConfiguration(t *testing.T) {
+	file := filepath.Join(writeTree(t, t.TempDir(), map[string]string{"config": "cache: {mode: polling}"}), "config")
+	out := run(t, Options{BasePath: releasedBase, BridgeConfigFile: file})
+	out.expect("Cache mode", "polling", "bridge configuration")
+	_, bridge := bridgeOf(t, out.build(), "clouddriver")
+	expectEqual(t, "variable", literalEnvValue(bridge, cacheModeEnvVar), "")
+	expectContains(t, out.read(uninstallFile), cacheModeEnvVar)
+
+	out = run(t, Options{BasePath: releasedBase, BridgeConfigFile: file, CacheMode: "sql"})
+	_, bridge = bridgeOf(t, out.build(), "clouddriver")
+	expectEqual(t, "variable", literalEnvValue(bridge, cacheModeEnvVar), "sql")
+	expectContains(t, fmt.Sprint(out.Warnings), "overrides cache.mode")
+}
+
+func TestPolling_UsesClouddriversPasswordOnlyForItsDatabase(t *testing.T) {
+	profile := strings.Replace(sqlProfile, "cache: {enabled: true}", "taskRepository: {enabled: true}", 1)
+	cluster := fakeCluster{objects: halyardService(t, "spinnaker", "clouddriver", profile)}.start(t)
+	out := run(t, Options{Cluster: cluster})
+	out.expect("Cache mode", "polling", "does not use its SQL cache")
+	out.expect("Database", "cd_migrate@tcp(db.internal:3307)/cd", "sql.migration")
+	expectEqual(t, "password", out.read("fairlead/secrets/fairlead-database/password"), "password-from-profile")
+
+	_, err := Run(t.Context(), Options{Cluster: cluster, DatabaseDSN: "postgres://cd_migrate@small/fairlead",
+		Registry: testRegistry, OutputDir: t.TempDir()})
+	expectContains(t, fmt.Sprint(err), "not Clouddriver's database", passwordFlagsHint)
+}

@@ -1,0 +1,118 @@
+package install
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
+)
+
+// databases returns the databases that the URLs of Clouddriver's default pool and migration user name, in that order.
+// It omits a URL that cannot be read, and accepts a nil receiver.
+func (c *springConfig) databases() (locations []dsn.Location) {
+	if c == nil {
+		return nil
+	}
+	c = c.ignoringErrors()
+	for _, prefix := range []string{c.defaultPoolPrefix(), "sql.migration"} {
+		if location, ok := dsn.Locate(c.get(prefix + ".jdbcUrl").text); ok {
+			locations = append(locations, location)
+		}
+	}
+	return locations
+}
+
+// databaseProduct returns "MySQL" or "PostgreSQL", or "" if Clouddriver's settings do not show which one it uses.
+func (c *springConfig) databaseProduct() string {
+	if c == nil {
+		return ""
+	}
+	// Ignore unresolvable placeholders in the URL here. resolveDSN reports them if it needs the URL.
+	c, pool := c.ignoringErrors(), c.defaultPoolPrefix()
+	for _, prefix := range []string{pool, "sql.migration"} {
+		url, dialect := c.get(prefix+".jdbcUrl").text, strings.ToUpper(c.get(prefix+".dialect").text)
+		switch {
+		case dsn.IsPostgres(url), dialect == "POSTGRES":
+			return dsn.PostgreSQL
+		case dsn.IsMySQLURL(url), dialect == "MYSQL", dialect == "MARIADB":
+			return dsn.MySQL
+		}
+	}
+	return ""
+}
+
+// hasDatabase reports whether Clouddriver uses an SQL database, if only for its tasks or accounts.
+func (c *springConfig) hasDatabase() bool {
+	return c != nil && c.ignoringErrors().isTrue("sql.enabled")
+}
+
+// isClouddriverDatabase reports whether one of Clouddriver's URLs names the given database.
+func (p *plan) isClouddriverDatabase(location dsn.Location) bool {
+	return slices.ContainsFunc(p.clouddriverConfig.databases(), location.IsSameDatabase)
+}
+
+// mayUseClouddriverPassword reports whether the bridges' password can come from Clouddriver's settings. In polling
+// mode, the bridges may use an unrelated server, which must not receive that password.
+func (p *plan) mayUseClouddriverPassword() bool {
+	location, _ := dsn.Locate(p.database.dsn)
+	return !p.cache.isPolling() || p.clouddriverConfig.hasDatabase() && p.isClouddriverDatabase(location)
+}
+
+// checkDatabase checks that the bridges can use the selected database in the selected mode.
+func (p *plan) checkDatabase() error {
+	location, ok := dsn.Locate(p.database.dsn)
+	if !ok {
+		return invalidOptionf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
+	}
+	if err := p.checkDatabaseMove(location); err != nil {
+		return err
+	}
+	if product := p.clouddriverConfig.databaseProduct(); !p.cache.isPolling() && product != "" &&
+		product != location.Product {
+		return invalidOptionf("Clouddriver uses %s, but the bridges would use %s; pass Clouddriver's jdbcUrl as "+
+			"--database-dsn", product, location)
+	}
+	return p.checkDatabaseHost(location)
+}
+
+// checkDatabaseMove protects the installed bridge's tables, which hold the CA and the tokens that agents depend on.
+func (p *plan) checkDatabaseMove(selected dsn.Location) error {
+	installed, ok := dsn.Locate(p.previousBridge.dsn())
+	if !ok {
+		return nil
+	}
+	clouddriver := p.clouddriverConfig.databases()
+	switch {
+	case installed.Product != selected.Product:
+		p.warn("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
+			"CA and no tokens or groups, and every agent must join again.", installed, selected.Product)
+	case !installed.IsSameDatabase(selected):
+		p.prerequisites = append(p.prerequisites, Step{Description: "Unless both are the same database, copy the " +
+			"fairlead_* tables from " + installed.String() + " to " + selected.String() + " just before you " +
+			"apply the changes. Without these tables, every agent must join again"})
+	case p.cache.isPolling() || p.DatabaseDSN != "" || len(clouddriver) == 0 || p.isClouddriverDatabase(installed):
+	case p.cache.installedMode == config.CacheModePolling:
+		return invalidOptionf("SQL mode needs Clouddriver's database, which is %s, but the installed bridge keeps its "+
+			"tables in %s; pass Clouddriver's jdbcUrl as --database-dsn, and copy the fairlead_* tables to that database",
+			clouddriver[0], installed)
+	default:
+		p.warn("Clouddriver uses %s. If that is not the installed bridge's database, pass --database-dsn.", clouddriver[0])
+	}
+	return nil
+}
+
+// checkDatabaseHost checks whether the database address is a loopback address. Such an address indicates a database
+// proxy in Clouddriver's pod, which other pods cannot reach. If the address was detected for standalone bridges,
+// checkDatabaseHost returns an error. Otherwise, it adds a warning.
+func (p *plan) checkDatabaseHost(location dsn.Location) error {
+	switch address := location.Address; {
+	case !location.IsLocal():
+	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
+		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
+			"--database-dsn with an address that other pods can reach", address)
+	default:
+		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", address)
+	}
+	return nil
+}
