@@ -16,8 +16,10 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	for _, statement := range []string{
 		"CREATE TABLE cats_v1_pod LIKE cats_v1_resource_template",
 		"CREATE TABLE cats_v1_pod_rel LIKE cats_v1_rel_template",
-		"INSERT INTO cats_v1_pod SELECT CONCAT('kubernetes.v2:infrastructure:pod:', account, ':shop:web'), CONCAT(account, '/KubernetesCoreCachingAgent[1/1]'), NULL, '', '{}', 1 FROM (SELECT 'prod' AS account UNION SELECT 'late' UNION SELECT 'stock' UNION SELECT 'prod-2') a",
-		"INSERT INTO cats_v1_pod_rel SELECT RPAD(account, 26, '-'), CONCAT('kubernetes.v2:infrastructure:pod:', account, ':shop:web'), CONCAT('kubernetes.v2:infrastructure:service:', account, ':shop:web'), CONCAT('service:', account, '/KubernetesCoreCachingAgent[1/1]'), 'service', 1 FROM (SELECT 'prod' AS account UNION SELECT 'late' UNION SELECT 'stock') a",
+		"INSERT INTO cats_v1_pod (id, agent, application, body_hash, body, last_updated) " +
+			"SELECT CONCAT('kubernetes.v2:infrastructure:pod:', account, ':shop:web'), CONCAT(account, '/KubernetesCoreCachingAgent[1/1]'), NULL, '', '{}', 1 FROM (SELECT 'prod' AS account UNION SELECT 'late' UNION SELECT 'stock' UNION SELECT 'prod-2') a",
+		"INSERT INTO cats_v1_pod_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) " +
+			"SELECT RPAD(account, 26, '-'), CONCAT('kubernetes.v2:infrastructure:pod:', account, ':shop:web'), CONCAT('kubernetes.v2:infrastructure:service:', account, ':shop:web'), CONCAT('service:', account, '/KubernetesCoreCachingAgent[1/1]'), 'service', 1 FROM (SELECT 'prod' AS account UNION SELECT 'late' UNION SELECT 'stock') a",
 	} {
 		d.Exec(t, statement)
 	}
@@ -87,7 +89,8 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 		t.Errorf("links of %v are left", left)
 	}
 	if left := d.QueryStrings(t,
-		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() ORDER BY table_name"); strings.Join(left, " ") != "cats_v1_pod cats_v1_pod_rel cats_v1_rel_template cats_v1_resource_template" {
+		"SELECT table_name FROM information_schema.tables WHERE table_schema = "+d.Pick("DATABASE()", "current_schema()")+
+			" ORDER BY table_name"); strings.Join(left, " ") != "cats_v1_pod cats_v1_pod_rel cats_v1_rel_template cats_v1_resource_template" {
 		t.Errorf("tables %v are left", left)
 	}
 
