@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,6 +59,11 @@ CREATE DATABASE %[5]s OWNER %[2]s
 		"exit_on_error=on", "postgres"); err != nil {
 		return process.Spec{}, err
 	}
+	return d.postgresSpec(server, data), nil
+}
+
+// postgresSpec returns the process spec of a server for an existing data directory.
+func (d *database) postgresSpec(server, data string) process.Spec {
 	arguments := []string{server, "-D", data, "--listen_addresses=127.0.0.1", "--port=" + strconv.Itoa(d.port),
 		"--unix_socket_directories=", "--max_connections=300", "--shared_buffers=128MB",
 		// A commit survives a server crash, but not a machine crash. This avoids waiting for a busy disk.
@@ -69,7 +75,7 @@ CREATE DATABASE %[5]s OWNER %[2]s
 		Args: slices.Concat(arguments, d.arguments),
 		// On SIGTERM, the server waits for its clients. On SIGKILL, it leaves its children and shared memory behind.
 		User: postgresUser(), StopSignal: syscall.SIGINT, AbortSignal: syscall.SIGQUIT,
-	}, nil
+	}
 }
 
 // postgresTemplateDir returns a cached data directory, because initializing one takes seconds.
@@ -80,7 +86,7 @@ func postgresTemplateDir(ctx context.Context, cache *build.Cache, server string)
 	}
 	arguments := []string{"--no-sync", "--username=" + adminUser, "--auth-host=scram-sha-256", "--auth-local=reject",
 		"--encoding=UTF8", "--locale=C.UTF-8", "--wal-segsize=4"}
-	if !strings.Contains(version, ") 14.") {
+	if !regexp.MustCompile(`\) 1[0-4]\.`).MatchString(version) {
 		// Production databases usually sort by language, which decides whether a query can use an index.
 		arguments = append(arguments, "--locale-provider=icu", "--icu-locale=en-US")
 	}
