@@ -119,15 +119,28 @@ const postgresGrantsSQL = `SELECT format('GRANT %s ON %I TO %s', string_agg(a.pr
  FROM pg_class c, aclexplode(COALESCE(c.relacl, acldefault('r', c.relowner))) a
  WHERE c.oid = to_regclass(?) GROUP BY a.grantee`
 
+// postgresWriterGrantsSQL returns the statements that let Clouddriver write to a new table although its user can only
+// read the template. That user is recognized by being able to create such a table itself. If every user may create
+// tables, it must also be a role of the bridge's user, so that a reporting user stays read-only.
+const postgresWriterGrantsSQL = `SELECT format('GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON %I TO %I', ?::text,
+ r.rolname) FROM pg_class c, pg_roles r WHERE c.oid = to_regclass(?) AND r.rolcanlogin
+ AND has_table_privilege(r.oid, c.oid, 'SELECT') AND has_schema_privilege(r.oid, c.relnamespace, 'CREATE')
+ AND NOT (has_table_privilege(r.oid, c.oid, 'INSERT') AND has_table_privilege(r.oid, c.oid, 'UPDATE')
+ AND has_table_privilege(r.oid, c.oid, 'DELETE'))
+ AND (NOT has_schema_privilege('public', c.relnamespace, 'CREATE') OR r.oid IN (SELECT roleid FROM pg_auth_members
+ WHERE member = (SELECT oid FROM pg_roles WHERE rolname = current_user)))`
+
 // createPostgresTable creates a cache table. Only its owner can use a new table, so Clouddriver's queries for all
-// accounts would fail if the bridge has its own user. The table therefore gets the privileges of the template.
+// accounts would fail if the bridge has its own user. The table therefore gets the privileges of the template, and
+// Clouddriver's user can write to it.
 func (s *Store) createPostgresTable(ctx context.Context, name, template string) error {
 	err := s.runTransaction(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "CREATE TABLE "+quoteIdentifier(name)+" (LIKE "+quoteIdentifier(template)+
 			" INCLUDING ALL)"); err != nil {
 			return err
 		}
-		grants, err := collectStrings(tx.QueryContext(ctx, postgresGrantsSQL, name, template))
+		grants, err := collectStrings(tx.QueryContext(ctx, postgresGrantsSQL+" UNION ALL "+postgresWriterGrantsSQL,
+			name, template, name, template))
 		if err == nil {
 			_, err = tx.ExecContext(ctx, strings.Join(grants, "; "))
 		}

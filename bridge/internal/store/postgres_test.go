@@ -26,17 +26,19 @@ import (
 func TestPostgres_WithRealServer(t *testing.T) {
 	server := storetest.StartPostgres(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"the schema equals MySQL's":                         testSchemasAreEqual,
-		"queries use indexes":                               testPostgresQueryPlans,
-		"currentSchema selects the schema":                  testCurrentSchema,
-		"works through a pooler in transaction mode":        testPgBouncer,
-		"Clouddriver can use the tables that a bridge made": testCreatedTablesAreShared,
-		"missing privileges name the fix":                   testPostgresPrivileges,
-		"a read-only server names the fix":                  testPostgresReadOnly,
-		"templates wait for Clouddriver's last migration":   testPostgresTemplates,
-		"a write releases its locks during an eviction":     testEvictionNeverDeadlocks,
-		"a private CA is required and reloaded":             testPostgresTLS,
-		"writes of the Armory Scale Agent are noticed":      testPostgresArmoryActivity,
+		"the schema equals MySQL's":                          testSchemasAreEqual,
+		"queries use indexes":                                testPostgresQueryPlans,
+		"currentSchema selects the schema":                   testCurrentSchema,
+		"works through a pooler in transaction mode":         testPgBouncer,
+		"Clouddriver can use the tables that a bridge made":  testCreatedTablesAreShared,
+		"Clouddriver needs only SELECT on the templates":     testReadOnlyTemplates,
+		"a limited delete keeps a row that was just renewed": testLimitedDeleteRechecks,
+		"missing privileges name the fix":                    testPostgresPrivileges,
+		"a read-only server names the fix":                   testPostgresReadOnly,
+		"templates wait for Clouddriver's last migration":    testPostgresTemplates,
+		"a write releases its locks during an eviction":      testEvictionNeverDeadlocks,
+		"a private CA is required and reloaded":              testPostgresTLS,
+		"writes of the Armory Scale Agent are noticed":       testPostgresArmoryActivity,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
@@ -126,6 +128,54 @@ func testCreatedTablesAreShared(t *testing.T, d *storetest.DB) {
 	}
 	wg.Wait()
 	d.Exec(t, "BEGIN; SET LOCAL ROLE service; DELETE FROM cats_v1_pod WHERE id = ''; SELECT * FROM cats_v1_pod_rel; COMMIT")
+}
+
+// testReadOnlyTemplates checks that Clouddriver can write to a bridge's tables, and that a reporting user cannot.
+func testReadOnlyTemplates(t *testing.T, d *storetest.DB) {
+	s := openConfigured(t, d.RestrictedDSN(t), "")
+	d.NewPostgresUser(t, "cats")
+	d.NewPostgresUser(t, "reports")
+	d.Exec(t, "GRANT SELECT ON ALL TABLES IN SCHEMA public TO cats, reports")
+	for _, setup := range []struct{ table, grants string }{
+		{"cats_v1_pod", "GRANT CREATE ON SCHEMA public TO cats"},
+		// This is the default before version 15.
+		{"cats_v1_pod_rel", "GRANT CREATE ON SCHEMA public TO PUBLIC; GRANT cats TO " + d.Name},
+	} {
+		d.Exec(t, setup.grants)
+		must.NoError(t, s.EnsureTables(t.Context(), setup.table))
+		for user, want := range map[string]string{"cats": "DELETE INSERT SELECT UPDATE", "reports": "SELECT"} {
+			got := d.QueryStrings(t, `SELECT p FROM unnest(ARRAY['DELETE', 'INSERT', 'SELECT', 'UPDATE']) p
+ WHERE has_table_privilege(?, ?, p)`, user, setup.table)
+			if strings.Join(got, " ") != want {
+				t.Errorf("after %s, %s has %v, want %s", setup.grants, user, got, want)
+			}
+		}
+	}
+}
+
+// testLimitedDeleteRechecks renews one of two expired rows while a DELETE with a LIMIT waits for that row.
+func testLimitedDeleteRechecks(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	for _, object := range []string{"expired", "renewed"} {
+		must.NoError(t, s.PutGroupObject(t.Context(),
+			store.GroupObject{Group: "g", Object: object, EncryptedManifest: []byte("x")}))
+	}
+	d.Exec(t, "UPDATE fairlead_group_object SET told = 1")
+	renewal, err := d.SQL.BeginTx(t.Context(), nil)
+	must.NoError(t, err)
+	defer func() { _ = renewal.Rollback() }()
+	_, err = renewal.ExecContext(t.Context(), "UPDATE fairlead_group_object SET told = ? WHERE object = 'renewed'",
+		time.Now().UnixMilli())
+	must.NoError(t, err)
+	done := make(chan error, 1)
+	go func() { done <- s.PruneGroupObjects(t.Context(), time.Hour, 10) }()
+	must.Eventually(t, time.Minute, "the delete waits for the row", func() bool {
+		return d.CountRows(t, "pg_locks", "NOT granted") > 0
+	})
+	must.NoError(t, errors.Join(renewal.Commit(), <-done))
+	if got := d.QueryStrings(t, "SELECT object FROM fairlead_group_object"); strings.Join(got, " ") != "renewed" {
+		t.Errorf("the remaining rows are %q", got)
+	}
 }
 
 func testPostgresPrivileges(t *testing.T, d *storetest.DB) {
