@@ -134,7 +134,7 @@ func (s *Store) AccountsServedByArmory(ctx context.Context, accounts []string) (
 			served[name] = true
 		}
 	}
-	if len(served) == 0 || s.isPostgres() {
+	if len(served) == 0 || !s.RecordsWriteTimes() {
 		return served, nil
 	}
 	running, err := s.ActiveArmoryTables(ctx)
@@ -193,6 +193,10 @@ func (s *Store) addArmoryAgents(ctx context.Context, list []ArmoryAccount) error
 func (s *Store) ActiveArmoryTables(ctx context.Context) ([]string, error) {
 	return s.queryActiveArmoryTables(ctx)
 }
+
+// RecordsWriteTimes reports whether the server records when a table was written. If not, ActiveArmoryTables can miss a
+// running plugin.
+func (s *Store) RecordsWriteTimes() bool { return !s.isPostgres() }
 
 // CachedAccounts returns the sorted names of the Kubernetes accounts that have rows in the applications table, whether
 // Fairlead or Clouddriver wrote them. clustersTable identifies the accounts whose names were shortened.

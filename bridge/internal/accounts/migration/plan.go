@@ -103,6 +103,8 @@ type PlanInput struct {
 	ArmoryAccounts []store.ArmoryAccount
 	// ActiveArmoryTables lists the tables that the Armory plugin has written recently.
 	ActiveArmoryTables []string
+	// MayMissArmoryWrites is true if the Armory plugin can be running although ActiveArmoryTables is empty.
+	MayMissArmoryWrites bool
 	// DynamicAccounts holds the existing dynamic accounts that match the scope. AgentByStaticAccount maps the accounts
 	// in
 	// agent configurations to their agents. FairleadAccountNames lists all of Fairlead's accounts.
@@ -366,11 +368,21 @@ func (f PlanInput) parseEntry(e AccountEntry) (dynamic.Definition, error) {
 
 // blockIfArmoryActive blocks the step if the Armory plugin is running, because the account would be cached twice.
 func (f PlanInput) blockIfArmoryActive(s Step) Step {
-	if len(f.ActiveArmoryTables) == 0 || f.Scope.ArmoryPluginOff || f.Scope.FromClouddriver {
+	if f.Scope.ArmoryPluginOff || f.Scope.FromClouddriver {
 		return s
 	}
-	return s.markBlocked("the Armory Scale Agent plugin is still running (it wrote to "+strings.Join(f.ActiveArmoryTables, ", ")+
-		" in the last 10 minutes), so every resource would appear twice",
+	var problem string
+	switch {
+	case len(f.ActiveArmoryTables) > 0:
+		problem = "the Armory Scale Agent plugin is still running (it wrote to " +
+			strings.Join(f.ActiveArmoryTables, ", ") + " in the last 10 minutes)"
+	case f.MayMissArmoryWrites:
+		problem = "assuming that the Armory Scale Agent plugin is still running (the Fairlead plugin has not " +
+			"connected, and PostgreSQL does not record when a table was written)"
+	default:
+		return s
+	}
+	return s.markBlocked(problem+", so every resource would appear twice",
 		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 

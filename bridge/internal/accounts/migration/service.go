@@ -121,6 +121,7 @@ func (s *Service) loadPlanInput(ctx context.Context, scope Scope) (f PlanInput, 
 		return f, err
 	}
 	if !s.opts.IsPluginActive() {
+		f.MayMissArmoryWrites = len(f.ArmoryAccounts) > 0 && !s.opts.Store.RecordsWriteTimes()
 		if f.ActiveArmoryTables, err = s.opts.Store.ActiveArmoryTables(ctx); err != nil {
 			return f, err
 		}
