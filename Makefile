@@ -60,7 +60,7 @@ test-mysql: bin/prepare bin/testrun ## Run the SQL and end-to-end tests on MySQL
 
 .PHONY: test-postgres
 test-postgres: bin/prepare bin/testrun ## Run the SQL, parity, restart and failover tests on PostgreSQL
-	@exec bin/testrun test-all postgres
+	@exec bin/testrun test-all postgres postgres-cli postgres-parity postgres-failover
 
 .PHONY: lint-java test-plugin fuzz-plugin
 lint-java:

@@ -172,9 +172,8 @@ func TestAccountsAPI_RespondsAsDocumented(t *testing.T) {
 	b.WaitForReady()
 	// Create Clouddriver's accounts table as its migrations do.
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, created_at bigint, last_modified_at bigint, last_modified_by varchar(255))`)
-	d.Exec(t, `INSERT INTO accounts VALUES ('stored', 'kubernetes', '`+
-		strings.ReplaceAll(accountDefinition("stored", `,"type":"kubernetes","cacheThreads":1,"permissions":{}`), `\`, `\\`)+
-		`', 1, 1, 'x')`)
+	d.Exec(t, `INSERT INTO accounts VALUES ('stored', 'kubernetes', ?, 1, 1, 'x')`,
+		accountDefinition("stored", `,"type":"kubernetes","cacheThreads":1,"permissions":{}`))
 	adminToken, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)

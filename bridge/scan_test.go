@@ -105,7 +105,7 @@ func TestScan_SyncsStoredAccounts(t *testing.T) {
 	d.Exec(t, `DELETE FROM accounts`)
 	lastScan := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
 	b.WaitFor("an empty listing was read", func() bool {
-		return d.CountRows(t, "fairlead_scan", "at > ? + 1500 AND found LIKE '%\"Seen\":0%'", lastScan) == 1
+		return d.CountRows(t, "fairlead_scan", `at - 1500 > ? AND found LIKE '%"Seen":0%'`, lastScan) == 1
 	})
 	if !exists("take-file") {
 		t.Error("an empty listing deleted an account")
@@ -399,7 +399,9 @@ func TestSeal_ReplacesAndRestoresStoredKubeconfig(t *testing.T) {
 	agent := connectDynamicAgent(t, b, "agent-1", "")
 	agent.accept(agent.waitForAssignment("take-a"))
 	waitForAccountStatus(b, "take-a", `"ACTIVE"`)
-	countPlaintext := func(table string) int { return d.CountRows(t, table, "id = 'take-a' AND body LIKE '%s3cret%'") }
+	countPlaintext := func(table string) int {
+		return d.CountRows(t, table, "id = 'take-a' AND CAST(body AS CHAR) LIKE '%s3cret%'")
+	}
 	call := func(method, path string, want int) {
 		t.Helper()
 		// Retry, because a scan may update the account concurrently.
@@ -408,8 +410,8 @@ func TestSeal_ReplacesAndRestoresStoredKubeconfig(t *testing.T) {
 
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
 	if countPlaintext("accounts") != 0 || countPlaintext("accounts_history") != 1 ||
-		d.CountRows(t, "accounts",
-			`id = 'take-a' AND body LIKE '%fairlead-sealed:take-a%' AND body LIKE '%accountType%'`) != 1 {
+		d.CountRows(t, "accounts", `id = 'take-a' AND CAST(body AS CHAR) LIKE '%fairlead-sealed:take-a%'
+ AND CAST(body AS CHAR) LIKE '%accountType%'`) != 1 {
 		t.Error("want only the kubeconfig of the current revision to be replaced")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal?history=true", http.StatusOK)

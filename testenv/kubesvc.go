@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/jackc/pgx/v5/stdlib"
 )
 
 // KubesvcTables returns the statements that create the Armory Scale Agent's tables in Clouddriver's database. It covers
@@ -18,7 +20,7 @@ func KubesvcTables() []string { return slices.Clone(kubesvcTables) }
 
 var kubesvcTables = []string{
 	`CREATE TABLE kubesvc_accounts (name varchar(255) NOT NULL, last_updated bigint, kube_version varchar(64), kube_host varchar(255), cert_fingerprint varchar(255),
-		max_watch_age_seconds int, props json, zone_id varchar(255), dynamic bit(1) DEFAULT b'0', status varchar(64), definition longtext, error_message text, failed_count int DEFAULT 0,
+		max_watch_age_seconds int, props json, zone_id varchar(255), dynamic bit(1) DEFAULT FALSE, status varchar(64), definition longtext, error_message text, failed_count int DEFAULT 0,
 		connections int DEFAULT 0, PRIMARY KEY (name)) ENGINE=InnoDB`,
 	`CREATE TABLE kubesvc_assignments (id bigint NOT NULL AUTO_INCREMENT, account_name varchar(255), cd_id varchar(255), agent_id varchar(255), connections int, caching bit(1), reachable bit(1),
 		last_updated bigint, PRIMARY KEY (id), KEY agent_idx (agent_id)) ENGINE=InnoDB`,
@@ -64,7 +66,7 @@ func AddKubesvc(ctx context.Context, db *sql.DB, accounts ...KubesvcAccount) err
 			arguments []any
 		}{
 			{`INSERT INTO kubesvc_accounts VALUES (?, 1732464000000, 'v1.30.2', 'https://10.0.0.1', 'SHA256:00', 300, '{"permissions":{}}', ?, ?, ?, ?, NULL, 0, 1)`, []any{a.Name, a.Zone, a.Kubeconfig != "", a.Status, definition}},
-			{`INSERT INTO kubesvc_assignments (account_name, cd_id, agent_id, connections, caching, reachable, last_updated) VALUES (?, 'cd-0', ?, 1, b'1', b'1', 1732464000000)`, []any{a.Name, a.Agent}},
+			{`INSERT INTO kubesvc_assignments (account_name, cd_id, agent_id, connections, caching, reachable, last_updated) VALUES (?, 'cd-0', ?, 1, TRUE, TRUE, 1732464000000)`, []any{a.Name, a.Agent}},
 			{`INSERT INTO kubesvc_cache VALUES (?, ?, 'configMap', ?, NULL, 'default', 1732464000000, '{}')`,
 				[]any{object, a.Agent, a.Name}},
 			{`INSERT INTO kubesvc_cache_rel VALUES (?, 'none', 'configMap', 'application', 1732464000000)`,
@@ -83,6 +85,16 @@ func KubesvcChecksums(ctx context.Context, db *sql.DB) (string, error) {
 	var all strings.Builder
 	for _, statement := range kubesvcTables {
 		table, _, _ := strings.Cut(strings.TrimPrefix(statement, "CREATE TABLE "), " ")
+		if _, isPostgres := db.Driver().(*stdlib.Driver); isPostgres {
+			// As JSON, each row includes the names of its columns.
+			var sum string
+			if err := db.QueryRowContext(ctx, "SELECT md5(COALESCE(string_agg(to_json(t)::text, '' ORDER BY t::text), '')) "+
+				"FROM "+table+" t").Scan(&sum); err != nil {
+				return "", err
+			}
+			fmt.Fprintf(&all, "%s %s\n", table, sum)
+			continue
+		}
 		var name, ddl string
 		var sum sql.NullInt64
 		if err := errors.Join(db.QueryRowContext(ctx, "CHECKSUM TABLE "+table).Scan(&name, &sum),

@@ -63,6 +63,24 @@ func TestUpgrade_WithClouddriver(t *testing.T) {
 	}
 }
 
+// TestUpgrade_AgentsOnPostgres runs released agents with current bridges, because the released bridges need MySQL.
+func TestUpgrade_AgentsOnPostgres(t *testing.T) {
+	for _, r := range readReleases(t) {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			released, current, dir := testenv.Release(t, r.commit), testenv.Programs(t), t.TempDir()
+			must.NoError(t, testenv.ReplaceSymlink(released[testenv.AgentProgram], dir, testenv.AgentProgram))
+			i := startInstall(t, testenv.Options{
+				Database: testenv.PostgresDatabase, Clouddriver: testenv.NoClouddriver, WithoutKubectl: true,
+				Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2,
+				Programs: map[string]string{testenv.AgentProgram: filepath.Join(dir, testenv.AgentProgram)},
+			}, map[string]string{current[testenv.CLIProgram]: "Connected"})
+			i.runSteps([]step{{"agent", 0, true}, {"agent", 1, true}, {"agent", 0, false}, {"agent", 1, false}},
+				dir, released, current)
+		})
+	}
+}
+
 // release is a line of releases.txt.
 type release struct{ version, commit string }
 
@@ -96,18 +114,15 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, commit)
 	}
 	clis := map[string]string{released[testenv.CLIProgram]: "connected", current[testenv.CLIProgram]: "Connected"}
-	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
-	kube, err := i.Kube(0)
-	must.NoError(t, err)
-	i.app = &scenario.Application{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
-	if i.Clouddriver != nil {
-		i.app.REST = i.REST()
-	}
-	must.NoError(t, i.app.EnsureNamespace(t.Context()))
-	i.awaitAgents()
-	i.expectWorking("released")
+	i := startInstall(t, options, clis)
 	i.runUpgradeCheck(current[testenv.CLIProgram])
-	for _, s := range upgradeSteps {
+	i.runSteps(upgradeSteps, dir, released, current)
+}
+
+// runSteps replaces the links to the programs in dir, one step at a time, and checks the install after each step.
+func (i *install) runSteps(steps []step, dir string, released, current map[string]string) {
+	t := i.t
+	for _, s := range steps {
 		action, files := "rollback", released
 		if s.toCurrent {
 			action, files = "upgrade", current
@@ -136,6 +151,22 @@ type install struct {
 	clis     map[string]string
 	app      *scenario.Application
 	replicas int
+}
+
+// startInstall starts an environment and checks that it works.
+func startInstall(t *testing.T, options testenv.Options, clis map[string]string) *install {
+	t.Helper()
+	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
+	kube, err := i.Kube(0)
+	must.NoError(t, err)
+	i.app = &scenario.Application{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
+	if i.Clouddriver != nil {
+		i.app.REST = i.REST()
+	}
+	must.NoError(t, i.app.EnsureNamespace(t.Context()))
+	i.awaitAgents()
+	i.expectWorking("released")
+	return i
 }
 
 // awaitAgents waits until each bridge lists both agents. A bridge learns of another bridge's agent from the database,

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
-	_ "github.com/go-sql-driver/mysql" // registers the driver
 
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
@@ -70,16 +68,20 @@ func (i *install) apply(ctx context.Context, manifest map[string]any) error {
 // awaitTables waits until Clouddriver's tables have the rows and links from which its views show the revision: one
 // Deployment, one Service, and a ReplicaSet behind that Service whose pods are ready and are the only pods.
 func (i *install) awaitTables(ctx context.Context, revision string) error {
-	db, err := sql.Open("mysql", i.MySQL.DSN)
+	db, err := testenv.OpenDatabase(i.MySQL.DSN)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	field := func(path string) string { return "JSON_VALUE(body, '$.attributes.manifest." + path + "')" }
-	workload := fmt.Sprintf("%s = '%s' AND %s = %d", field("spec.template.metadata.annotations.revision"), revision,
+	field := func(path string) string {
+		return fmt.Sprintf(i.MySQL.Pick("JSON_VALUE(body, '$.attributes.manifest.%s')",
+			"jsonb_path_query_first(body::jsonb, '$.attributes.manifest.%s') #>> '{}'"), path)
+	}
+	workload := fmt.Sprintf("%s = '%s' AND %s = '%d'", field("spec.template.metadata.annotations.revision"), revision,
 		field("status.readyReplicas"), i.replicas)
-	readyPod := fmt.Sprintf(`%s = '%s' AND JSON_CONTAINS(body, '{"type":"Ready","status":"True"}',
-		'$.attributes.manifest.status.conditions')`, field("metadata.annotations.revision"), revision)
+	readyPod := fmt.Sprintf("%s = '%s' AND %s", field("metadata.annotations.revision"), revision, i.MySQL.Pick(
+		`JSON_CONTAINS(body, '{"type":"Ready","status":"True"}', '$.attributes.manifest.status.conditions')`,
+		`body::jsonb #> '{attributes,manifest,status,conditions}' @> '[{"type":"Ready","status":"True"}]'`))
 	replicaSet := "id IN (SELECT id FROM cats_v1_replicaSet WHERE " + workload + ")"
 	checks := []struct {
 		table, condition string

@@ -31,6 +31,8 @@ type accountPair struct {
 	stock, agent string
 	// allKinds is true if the pair caches all kinds, not only those that Spinnaker displays.
 	allKinds bool
+	// dialect determines which IDs are too long to store.
+	dialect cats.Dialect
 }
 
 func (p accountPair) accounts() [2]string { return [2]string{p.stock, p.agent} }
@@ -72,9 +74,13 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 		ConfigureAgent: configureAgent,
 		Populate:       func(ctx context.Context, kubeconfig string) error { return populate(ctx, kubeconfig, g) },
 	})
+	dialect := cats.MySQL
+	if testenv.IsPostgresDSN(env.MySQL.DSN) {
+		dialect = cats.PostgreSQL
+	}
 	s := &suite{Env: env, generator: g, pairs: []accountPair{
-		{stock: env.Clusters[0].StockAccount, agent: env.Clusters[0].Account},
-		{stock: allKindsAccount + "-stock", agent: allKindsAccount, allKinds: true},
+		{stock: env.Clusters[0].StockAccount, agent: env.Clusters[0].Account, dialect: dialect},
+		{stock: allKindsAccount + "-stock", agent: allKindsAccount, allKinds: true, dialect: dialect},
 	}}
 	var err error
 	s.cluster, err = golden.OpenCluster(env.Clusters[0].Kubeconfig)

@@ -121,7 +121,7 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 				!slices.Contains(omittedKinds, string(key.Type))
 		}
 		// Neither provider writes an ID that is too long for its column.
-		if id, err := key.ID(accountPlaceholder); cached && err == nil {
+		if id, err := p.dialect.ID(key, accountPlaceholder); cached && err == nil {
 			want[id] = version
 		}
 	}

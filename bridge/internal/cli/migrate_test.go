@@ -182,7 +182,10 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 	}
 
 	// The real table's schema is unverified, so a different schema must still produce a plan that lists the mismatches.
-	f.db.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
+	f.db.Exec(t, f.db.Pick(
+		"ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id",
+		`ALTER TABLE kubesvc_accounts RENAME definition TO def;
+ ALTER TABLE kubesvc_accounts ALTER dynamic TYPE varchar(5), DROP zone_id`))
 	f.db.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
 	f.db.Exec(t, "DROP TABLE kubesvc_assignments")
 	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-exec", "the account definition in kubesvc_accounts is empty",

@@ -174,15 +174,35 @@ func postgresGateStep() Step {
 	}
 }
 
-// postgresStep runs the tests that depend on the database on PostgreSQL, one package at a time.
-func postgresStep() Step {
-	return Step{
-		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
-		Test: &GoTest{Parallel: 1, Packages: []string{
-			"./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/session/...",
-			"./bridge/internal/accounts/...", "./bridge/internal/identity", "./integration/mainjob",
-			"./integration/parity", "./integration/restart", "./integration/failover",
-		}},
+// postgresSteps run the tests that depend on the database on PostgreSQL, one package at a time.
+func postgresSteps() []Step {
+	// Other steps run these tests, which always start the same kind of server, or none.
+	independent := strings.Join([]string{
+		"TestPostgres_", "TestUpgrade_ReadsWhatAReleaseStored", "TestWriter_SupportsLowercaseTableNames",
+		"TestMigrate_(Widens|Ignores|Completes)", "TestMigrationLock_", "TestOpen_ReloadsCAFile", "TestValidateBody_",
+		"TestJSONReader_", "TestQueue_", "Fuzz",
+	}, "|^")
+	step := func(name string, test GoTest) Step {
+		return Step{Name: name, Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"}, Test: &test}
+	}
+	return []Step{
+		step("postgres", GoTest{Skip: "^" + independent, Packages: []string{
+			"./bridge", "./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/session",
+			"./bridge/internal/session/directory", "./bridge/internal/accounts", "./bridge/internal/accounts/dynamic",
+			"./bridge/internal/accounts/rejected", "./bridge/internal/accounts/scan", "./bridge/internal/identity",
+			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/mainjob",
+			"./integration/restart",
+		}}),
+		// These commands depend on the inventory index, the rollout journal and Armory's tables.
+		step("postgres-cli", GoTest{
+			Packages: []string{"./bridge/internal/cli"},
+			Run:      "^Test(InventoryCommands|GroupAbort|GroupSync|SetGroup|Freeze|Receipt|History|MigrateArmory)_",
+		}),
+		step("postgres-parity", GoTest{Packages: []string{"./integration/parity"}, Run: "^TestCachedViews_"}),
+		// The other faults affect only the connection between an agent and a bridge, or are graceful restarts.
+		step("postgres-failover", GoTest{
+			Packages: []string{"./integration/failover"}, Run: "^TestFailover_/(database|killed|paused|moves_no_accounts)",
+		}),
 	}
 }
 

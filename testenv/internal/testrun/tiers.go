@@ -49,7 +49,8 @@ func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
-			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
+			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|AgentsOnPostgres)"),
+			pluginStep(),
 			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), postgresGateStep(), packagerStep(),
 		}},
 	)}
@@ -73,11 +74,10 @@ func fullTier(unit []string) Plan {
 			// This step compiles for five platforms, which would starve any suite next to it.
 			Stage{Steps: []Step{distStep()}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
-			Stage{Steps: []Step{
+			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
-				postgresStep(),
-			}},
+			}, postgresSteps()...)},
 		),
 	}
 }
