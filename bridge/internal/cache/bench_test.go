@@ -49,6 +49,7 @@ func BenchmarkCommit(b *testing.B) {
 		for _, kind := range []string{"new", "changed", "same"} {
 			b.Run(fmt.Sprintf("%s/workers=%d", kind, workers), func(b *testing.B) {
 				fx := newFixture(b, server.NewDatabase(b), cache.Options{WorkerCount: workers})
+				fx.createBenchTables(b)
 				for i := range benchAccounts {
 					fx.attach(fmt.Sprint("account-", i))
 				}
@@ -61,10 +62,7 @@ func BenchmarkCommit(b *testing.B) {
 			})
 			b.Run(fmt.Sprintf("%s/raw=%d", kind, workers), func(b *testing.B) {
 				fx := newFixture(b, server.NewDatabase(b), cache.Options{})
-				if err := fx.store.EnsureTables(b.Context(), "cats_v1_pod",
-					fx.Dialect().TableName("", "replicaSet", true)); err != nil {
-					b.Fatal(err)
-				}
+				fx.createBenchTables(b)
 				n := max(b.N/benchAccounts, 1)
 				if kind != "new" {
 					fx.upsertAll(b, generateRows(benchAccounts, n, 1), workers)
@@ -72,6 +70,16 @@ func BenchmarkCommit(b *testing.B) {
 				rows := generateRows(benchAccounts, n, map[string]int{"new": 1, "same": 1, "changed": 2}[kind])
 				measure(b, server, n*benchAccounts, func() { fx.upsertAll(b, rows, workers) })
 			})
+		}
+	}
+}
+
+// createBenchTables creates the tables before the timed section, because that happens only once in a database.
+func (b *fixture) createBenchTables(t *testing.B) {
+	for _, kind := range []cats.Type{"pod", "replicaSet"} {
+		if err := b.store.EnsureTables(t.Context(), b.Dialect().TableName("", kind, false),
+			b.Dialect().TableName("", kind, true)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

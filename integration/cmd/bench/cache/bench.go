@@ -13,6 +13,10 @@ type bench struct {
 	options
 
 	json bool
+	// database is the kind of server of the current run.
+	database string
+	// firstLag is the cache lag on the first of the databases, with which the lag on the others is compared.
+	firstLag histogram
 	// allKinds enables caching of all kinds instead of only the default ones.
 	allKinds bool
 	// javaArgs are the JVM arguments for Clouddriver.
@@ -26,7 +30,7 @@ func (b *bench) databaseArguments() []string {
 	if b.databaseMiB == 0 {
 		return nil
 	}
-	if testenv.DefaultDatabase() == testenv.PostgresDatabase {
+	if b.database == testenv.PostgresDatabase {
 		return []string{fmt.Sprintf("--shared_buffers=%dMB", b.databaseMiB),
 			fmt.Sprintf("--max_wal_size=%dMB", b.databaseMiB)}
 	}

@@ -1,7 +1,7 @@
 // Package cache benchmarks caching: cache lag, the cost of writes compared with raw upserts of the same rows, the cost
 // of a restart and of a change, the agent's memory use, and the cost of Clouddriver's reads compared with the built-in
 // provider's rows. The API servers are fakes (testenv/fakekube), because no machine can run a hundred real ones. The
-// agent, bridge, database and Clouddriver are real. FAIRLEAD_TEST_DATABASE selects the database.
+// agent, bridge, database and Clouddriver are real. The flag -databases selects the servers.
 package cache
 
 import (
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,9 @@ type options struct {
 	readAccounts, readGroups  int
 	readRounds                int
 	readTime                  time.Duration
-	writerRows                int
+	writerRows, writerRounds  int
+	// databases lists the kinds of servers on which each scenario runs.
+	databases []string
 	// databaseMiB is the size of the database's buffer pool and of its log. Zero selects testenv's defaults.
 	databaseMiB int
 }
@@ -65,7 +68,7 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.IntVar(&s.coldObjects, "cold.objects", 5000, "objects of each of them")
 	flags.IntVar(&s.lagAccounts, "fresh.accounts", 50, "accounts of figure fresh, of 200 objects each")
 	flags.Float64Var(&s.rate, "fresh.rate", 500, "events a second over all of them")
-	flags.Float64Var(&s.maxRate, "fresh.highest", 8000, "events a second that are tried at most")
+	flags.Float64Var(&s.maxRate, "fresh.highest", 8000, "events a second that are tried at most; 0 skips the search")
 	flags.DurationVar(&s.stepDuration, "fresh.time", 30*time.Second, "how long each rate is kept")
 	flags.IntVar(&s.replicas, "replace.replicas", 1000, "pods of the replica set of figure replace")
 	flags.StringVar(&s.memorySizes, "memory.objects", "1x10000,1x100000,20x5000",
@@ -78,12 +81,25 @@ func Run(ctx context.Context, arguments []string) error {
 	flags.DurationVar(&s.readTime, "reads.time", 5*time.Minute,
 		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
 	flags.IntVar(&s.writerRows, "writer.rows", 40_000, "bodies of figure writer")
+	flags.IntVar(&s.writerRounds, "writer.rounds", 3, "rounds of figure writer, of which the median is reported")
+	databases := flags.String("databases", testenv.DefaultDatabase(),
+		"comma-separated servers on which each figure is measured: "+strings.Join(testenv.DatabaseKinds(), ", "))
 	flags.IntVar(&s.databaseMiB, "database", 1024,
 		"the database's buffer pool and log, in MiB each, as a server in service has them; 0: those of the tests' environments, 256 and 32, in which pages are written again and again")
 	profiles := flags.String("profiles", "",
-		"directory for profiles of the agent: processor time in cold and fresh, heap in memory")
+		"directory for profiles of the agent: CPU time in cold and fresh, heap in memory")
 	if err := flags.Parse(arguments); err != nil {
 		return err
+	}
+	s.databases = strings.Split(*databases, ",")
+	for _, kind := range s.databases {
+		if !slices.Contains(testenv.DatabaseKinds(), kind) {
+			return fmt.Errorf("-databases: unknown server %q; choose from %s", kind,
+				strings.Join(testenv.DatabaseKinds(), ", "))
+		}
+	}
+	if s.writerRounds < 1 {
+		return fmt.Errorf("-writer.rounds is %d, but must be at least 1", s.writerRounds)
 	}
 	return runScenarios(ctx, &bench{options: s, json: *output == "json", profileDir: *profiles}, *run)
 }
@@ -97,15 +113,20 @@ func runScenarios(ctx context.Context, b *bench, run string) error {
 		if !filter.MatchString(f.name) {
 			continue
 		}
-		b.Figure = f.name
-		b.Logf("%s", f.what)
-		began := time.Now()
-		if err := f.run(ctx, b); err != nil {
-			return fmt.Errorf("%s: %w", f.name, err)
-		}
-		b.Logf("done after %s", time.Since(began).Round(time.Second))
-		if !b.json {
-			b.PrintTable(f.what)
+		for _, b.database = range b.databases {
+			b.Figure = f.name
+			if len(b.databases) > 1 {
+				b.Figure += " on " + b.database
+			}
+			b.Logf("%s", f.what)
+			began := time.Now()
+			if err := f.run(ctx, b); err != nil {
+				return fmt.Errorf("%s: %w", b.Figure, err)
+			}
+			b.Logf("done after %s", time.Since(began).Round(time.Second))
+			if !b.json {
+				b.PrintTable(f.what)
+			}
 		}
 	}
 	if b.json {

@@ -81,7 +81,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	for i, name := range []string{"agent", "bridge", "database (beside: with raw upserts)",
 		"API servers and bench (beside: with raw upserts)"} {
 		b.Record(figure.Measurement{
-			Description: "processor time of the " + name,
+			Description: "CPU time of the " + name,
 			Value:       after[i] - before[i],
 			Unit:        "s",
 			Baseline:    afterRaw[i] - beforeRaw[i],

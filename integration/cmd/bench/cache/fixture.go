@@ -85,6 +85,7 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 		WithoutCluster: true,
 		DiesWithParent: true,
 		JavaArgs:       p.bench.javaArgs,
+		Database:       p.bench.database,
 		DatabaseArgs:   p.bench.databaseArguments(),
 		ConfigureBridge: func(config map[string]any) {
 			if p.bench.allKinds {

@@ -87,7 +87,7 @@ func measureGrowth(ctx context.Context, b *bench) error {
 			cpuPerItem[i], memory[i] = 1000*(cpu-baselineCPU)/float64(n), peak
 		}
 		b.Record(figure.Measurement{
-			Description: fmt.Sprintf("%d %s: processor time for each, beside %d", 10*g.usual, g.what, g.usual),
+			Description: fmt.Sprintf("%d %s: CPU time for each, beside %d", 10*g.usual, g.what, g.usual),
 			Value:       cpuPerItem[1],
 			Unit:        "ms",
 			Baseline:    cpuPerItem[0],
@@ -132,7 +132,7 @@ func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory f
 	agent := p.env.Agents[0].PID
 	used := [3]float64{figure.CPUSeconds(agent), figure.CPUSeconds(bridge) - before[0],
 		testenv.DatabaseCPUTime(database).Seconds() - before[1]}
-	b.Logf("processor time: agent %.2f s, bridge %.2f s, database %.2f s", used[0], used[1], used[2])
+	b.Logf("CPU time: agent %.2f s, bridge %.2f s, database %.2f s", used[0], used[1], used[2])
 	cpu = used[0] + used[1] + used[2]
 	for _, pid := range []int{agent, bridge} {
 		_, peak, err := figure.ResidentMemory(pid)

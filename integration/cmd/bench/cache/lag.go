@@ -69,6 +69,7 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 	})
 	b.Record(figure.Measurement{Description: what + ": commits that were measured", Value: latency.count(),
 		Unit: "events"})
+	b.compareLag(latency)
 	if len(restLag) > 0 {
 		b.Record(figure.Measurement{
 			Description: fmt.Sprintf("a change by REST meanwhile, of %d: p50", len(restLag)),
@@ -80,9 +81,28 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 	return p.findMaxRate(ctx, applications)
 }
 
+// compareLag records the lag beside the lag on the first database.
+func (b *bench) compareLag(latency histogram) {
+	if b.firstLag == nil {
+		b.firstLag = latency
+		return
+	}
+	for _, q := range []float64{0.5, 0.99} {
+		b.Record(figure.Measurement{
+			Description: fmt.Sprintf("p%.0f beside %s", 100*q, b.databases[0]),
+			Value:       1000 * latency.quantile(q),
+			Unit:        "ms",
+			Baseline:    1000 * b.firstLag.quantile(q),
+		})
+	}
+}
+
 // findMaxRate searches for the highest event rate that keeps p99 within one second.
 func (p *fixture) findMaxRate(ctx context.Context, applications []*fakekube.Application) error {
 	b := p.bench
+	if b.maxRate < 2*b.rate {
+		return nil
+	}
 	best := 0.0
 	for rate := b.rate * 2; rate <= b.maxRate; rate *= 1.4 {
 		h, _, err := p.churn(ctx, applications, rate, nil)
@@ -136,7 +156,7 @@ func (p *fixture) churn(ctx context.Context, applications []*fakekube.Applicatio
 		return nil, nil, err
 	}
 	seconds := p.bench.stepDuration.Seconds()
-	p.bench.Logf("%d changes made; processor: agent %.0f %%, bridge %.0f %%, database %.0f %% of a core", changes,
+	p.bench.Logf("%d changes made; CPU: agent %.0f %%, bridge %.0f %%, database %.0f %% of a core", changes,
 		100*(figure.CPUSeconds(p.env.Agents[0].PID)-used[0])/seconds,
 		100*(figure.CPUSeconds(p.env.Bridges[0].PID)-used[1])/seconds,
 		100*(testenv.DatabaseCPUTime(p.env.MySQL.PID).Seconds()-used[2])/seconds)

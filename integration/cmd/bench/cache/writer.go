@@ -1,10 +1,12 @@
 package cache
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,29 +17,54 @@ import (
 // and as raw upserts on four connections.
 const writerBenchPattern = "^BenchmarkCommit$/^(new|changed)$/^(workers|raw)=4$"
 
-// measureWriter measures the bridge's writer in isolation. The writer is internal to the bridge, so measureWriter runs
-// its package's Go benchmark. The working directory must be the repository root.
-func measureWriter(ctx context.Context, b *bench) error {
-	command := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", writerBenchPattern,
+// writerMetrics maps the names of a Go benchmark's units to its results.
+type writerMetrics = map[string]float64
+
+// runWriterBenchmark runs one round, and returns the results by kind of row and method, such as "new raw". The writer
+// is internal to the bridge, so this runs its package's Go benchmark. The working directory must be the repository
+// root.
+func runWriterBenchmark(ctx context.Context, b *bench) (map[string]writerMetrics, error) {
+	command := exec.CommandContext(ctx, "go", "test", "-vet=off", "-run", "^$", "-bench", writerBenchPattern,
 		"-benchtime", strconv.Itoa(b.writerRows)+"x", "./bridge/internal/cache")
-	var output bytes.Buffer
-	command.Stdout, command.Stderr = &output, &output
-	if err := command.Run(); err != nil {
-		return fmt.Errorf("%w\n%s", err, output.String())
+	command.Env = append(os.Environ(), "FAIRLEAD_TEST_DATABASE="+b.database)
+	output, err := command.CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, output)
 	}
-	measured := map[string]map[string]float64{}
-	for text := range strings.Lines(output.String()) {
+	measured := map[string]writerMetrics{}
+	for text := range strings.Lines(string(output)) {
 		name, rest, found := strings.Cut(text, "\t")
 		if parts := strings.Split(name, "/"); found && len(parts) == 3 {
 			method, _, _ := strings.Cut(parts[2], "=")
 			measured[parts[1]+" "+method] = parseBenchMetrics(rest)
 		}
 	}
-	for _, kind := range []string{"new", "changed"} {
-		ours, raw := measured[kind+" workers"], measured[kind+" raw"]
-		if ours["rows/s"] == 0 || raw["rows/s"] == 0 {
-			return fmt.Errorf("the benchmark has no rates of %s rows:\n%s", kind, output.String())
+	for _, name := range []string{"new workers", "new raw", "changed workers", "changed raw"} {
+		if measured[name]["rows/s"] == 0 {
+			return nil, fmt.Errorf("the benchmark has no rate for %q:\n%s", name, output)
 		}
+	}
+	return measured, nil
+}
+
+// measureWriter measures the bridge's writer in isolation. It reports the round with the median ratio to raw upserts.
+func measureWriter(ctx context.Context, b *bench) (err error) {
+	rounds := make([]map[string]writerMetrics, b.writerRounds)
+	ratio := func(round map[string]writerMetrics, kind string) float64 {
+		return round[kind+" workers"]["rows/s"] / round[kind+" raw"]["rows/s"]
+	}
+	for i := range rounds {
+		if rounds[i], err = runWriterBenchmark(ctx, b); err != nil {
+			return err
+		}
+		b.Logf("round %d: new rows %.2f×, changed rows %.2f×", i+1, ratio(rounds[i], "new"), ratio(rounds[i], "changed"))
+	}
+	for _, kind := range []string{"new", "changed"} {
+		slices.SortFunc(rounds, func(x, y map[string]writerMetrics) int {
+			return cmp.Compare(ratio(x, kind), ratio(y, kind))
+		})
+		median := rounds[(len(rounds)-1)/2]
+		ours, raw := median[kind+" workers"], median[kind+" raw"]
 		l := figure.Measurement{
 			Description: kind + " bodies of 5 kB with a link each",
 			Value:       ours["rows/s"],
@@ -48,13 +75,13 @@ func measureWriter(ctx context.Context, b *bench) error {
 		l.Met = figure.AtLeast(l.Value, max(0.8*l.Baseline, 3000))
 		b.Record(l)
 		b.Record(figure.Measurement{
-			Description: "… the database's processor time for a row and its link",
+			Description: "… the database's CPU time for a row and its link",
 			Value:       ours["server-µs/row"],
 			Unit:        "µs",
 			Baseline:    raw["server-µs/row"],
 		})
 		b.Record(figure.Measurement{
-			Description: "… the writer's processor time for them",
+			Description: "… the writer's CPU time for them",
 			Value:       ours["bridge-µs/row"],
 			Unit:        "µs",
 			Baseline:    raw["bridge-µs/row"],

@@ -37,7 +37,7 @@ func (b *bench) measureStartup(ctx context.Context) error {
 		used[0] += figure.CPUSeconds(bridge.PID)
 	}
 	for i, what := range []string{"the bridges", "MariaDB", "the agents, which are elsewhere in service"} {
-		b.Record(figure.Measurement{Description: "… processor time of " + what, Value: used[i], Unit: "s"})
+		b.Record(figure.Measurement{Description: "… CPU time of " + what, Value: used[i], Unit: "s"})
 	}
 	maxPeak := 0.0
 	for _, bridge := range b.env.Bridges {

@@ -48,7 +48,7 @@ func measureLiveReads(ctx context.Context, env *testenv.Env, stories []*scenario
 		cost[n] = (after - before) / time.Duration(rounds)
 	}
 	printRow(fmt.Sprintf("live `GET /manifests/…`, %d times in a row", rounds), samples)
-	fmt.Printf("| its processor time outside of the JVM | %s | %s | %.1f× |\n", cost[0], cost[1],
+	fmt.Printf("| its CPU time outside of the JVM | %s | %s | %.1f× |\n", cost[0], cost[1],
 		float64(cost[1])/float64(max(cost[0], 1)))
 	return nil
 }
