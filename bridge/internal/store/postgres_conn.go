@@ -21,9 +21,16 @@ const postgresStatementTimeout = time.Minute
 const postgresBeginSQL = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '" + lockWaitSeconds +
 	"s'; SET LOCAL idle_in_transaction_session_timeout = '" + waitTimeoutSeconds + "s'"
 
+// postgresLZ4SQL makes a transaction compress large values with LZ4. The default method, pglz, is the largest part of
+// the server's cost for a cache row. Each value records its method, so readers need no setting.
+const postgresLZ4SQL = "; SET LOCAL default_toast_compression = lz4"
+
 // postgresConn is a connection that translates each statement, and limits its duration.
 type postgresConn struct {
 	*stdlib.Conn
+
+	// beginSQL starts a transaction.
+	beginSQL string
 }
 
 // textArray is a column of values for unnest. Unlike a string argument, it reaches the server verbatim. A statement
@@ -103,7 +110,7 @@ func (c postgresConn) ResetSession(ctx context.Context) error {
 
 // BeginTx implements driver.ConnBeginTx.
 func (c postgresConn) BeginTx(ctx context.Context, _ driver.TxOptions) (driver.Tx, error) {
-	if _, err := c.ExecContext(ctx, postgresBeginSQL, nil); err != nil {
+	if _, err := c.ExecContext(ctx, c.beginSQL, nil); err != nil {
 		return nil, err
 	}
 	return postgresTx{c, ctx}, nil

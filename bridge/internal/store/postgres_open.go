@@ -72,7 +72,23 @@ func (c postgresConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	if c.isRaw {
 		return conn, nil
 	}
-	return postgresConn{conn}, nil
+	beginSQL, err := choosePostgresBeginSQL(ctx, conn.Conn())
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return postgresConn{conn, beginSQL}, nil
+}
+
+// choosePostgresBeginSQL adds LZ4 to postgresBeginSQL if the server supports it, and no administrator chose a method.
+func choosePostgresBeginSQL(ctx context.Context, conn *pgx.Conn) (string, error) {
+	var useLZ4 bool
+	err := conn.QueryRow(ctx, `SELECT COUNT(*) > 0 FROM pg_settings
+ WHERE name = 'default_toast_compression' AND source = 'default' AND 'lz4' = ANY (enumvals)`).Scan(&useLZ4)
+	if useLZ4 {
+		return postgresBeginSQL + postgresLZ4SQL, err
+	}
+	return postgresBeginSQL, err
 }
 
 // config parses the DSN again, because a copied configuration would verify certificates with the original's CAs.

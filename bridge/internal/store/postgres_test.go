@@ -33,6 +33,7 @@ func TestPostgres_WithRealServer(t *testing.T) {
 		"Clouddriver can use the tables that a bridge made":  testCreatedTablesAreShared,
 		"Clouddriver needs only SELECT on the templates":     testReadOnlyTemplates,
 		"a limited delete keeps a row that was just renewed": testLimitedDeleteRechecks,
+		"bodies use LZ4 unless another method is configured": testCompression,
 		"missing privileges name the fix":                    testPostgresPrivileges,
 		"a read-only server names the fix":                   testPostgresReadOnly,
 		"templates wait for Clouddriver's last migration":    testPostgresTemplates,
@@ -69,9 +70,10 @@ func expectError(t *testing.T, err error, parts ...string) {
 
 // writeRows attaches the account "a", and writes rows to a table that Clouddriver evicts from.
 func writeRows(t *testing.T, s *store.Store, ids ...string) error {
+	body := strings.Repeat("large enough to be compressed ", 200)
 	change := store.TableChange{RowTable: "cats_v1_applications", EvictedByClouddriver: true}
 	for _, id := range ids {
-		change.RowsToPut = append(change.RowsToPut, store.Row{ID: id, CachingAgent: "a/K"})
+		change.RowsToPut = append(change.RowsToPut, store.Row{ID: id, CachingAgent: "a/K", Body: body})
 	}
 	epoch, _, err := s.Attach(t.Context(), "a", "i", 0)
 	if err = errors.Join(err, s.EnsureTables(t.Context(), change.RowTable)); err != nil {
@@ -175,6 +177,20 @@ func testLimitedDeleteRechecks(t *testing.T, d *storetest.DB) {
 	must.NoError(t, errors.Join(renewal.Commit(), <-done))
 	if got := d.QueryStrings(t, "SELECT object FROM fairlead_group_object"); strings.Join(got, " ") != "renewed" {
 		t.Errorf("the remaining rows are %q", got)
+	}
+}
+
+func testCompression(t *testing.T, d *storetest.DB) {
+	want := "pglz pglz"
+	if d.CountRows(t, "pg_settings", "name = 'default_toast_compression' AND 'lz4' = ANY (enumvals)") == 1 {
+		want = "lz4 pglz"
+	}
+	must.NoError(t, writeRows(t, d.Open(t), "1"))
+	d.Exec(t, "ALTER DATABASE "+d.Name+" SET default_toast_compression = pglz")
+	must.NoError(t, writeRows(t, d.Open(t), "2"))
+	got := d.QueryStrings(t, "SELECT pg_column_compression(body) FROM cats_v1_applications ORDER BY id")
+	if strings.Join(got, " ") != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }
 
