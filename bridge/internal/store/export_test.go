@@ -121,12 +121,18 @@ func (s *Store) CheckConnectionWithTimeout(ctx context.Context, timeout time.Dur
 func (s *Store) RowsScanned(ctx context.Context) (total int, err error) {
 	s.db.SetMaxOpenConns(1)
 	if s.isPostgres() {
-		// A session publishes its counters before it exits, and before it leaves pg_stat_activity.
-		var pid int
-		err := s.db.QueryRowContext(ctx, "SELECT pg_backend_pid()").Scan(&pid)
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		// A session publishes its counters before it exits, and before it leaves pg_stat_activity. PostgreSQL 14 shows
+		// them only later, so the session's last statement scans an empty table as a marker.
+		const markerSQL = `SELECT pg_stat_get_numscans('cats_v1_rel_template'::regclass)`
+		var pid, scans int
+		err := s.db.QueryRowContext(ctx, "SELECT pg_backend_pid(), ("+markerSQL+
+			") + (SELECT COUNT(last_updated) FROM cats_v1_rel_template)").Scan(&pid, &scans)
 		s.CloseIdleConnections()
-		for running := true; running && err == nil; time.Sleep(10 * time.Millisecond) {
-			err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 FROM pg_stat_activity WHERE pid = ?`, pid).Scan(&running)
+		for pending := true; pending && err == nil; time.Sleep(10 * time.Millisecond) {
+			err = s.db.QueryRowContext(ctx, `SELECT COUNT(*) > 0 OR (`+markerSQL+`) <= ? FROM pg_stat_activity WHERE pid = ?`,
+				scans, pid).Scan(&pending)
 		}
 		err = errors.Join(err, s.db.QueryRowContext(ctx, `SELECT (SELECT SUM(seq_tup_read) FROM pg_stat_user_tables)
  + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes)`).Scan(&total))
