@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
  * <ul>
  *   <li>Output and error are never null, and the consumer is always called.
  *   <li>A failure in a cluster, an agent or the bridge is a FAILURE result with a message, not an exception. Only a
- *       delete that was not started throws.
+ *       delete that was not started and an incomplete poll (see {@link Polls}) throw.
  *   <li>{@code killed}, which lets Clouddriver retry, is set only for reads and for commands that provably did not
  *       start. It is never set for a namespace list.
  * </ul>
@@ -154,6 +154,9 @@ final class AgentJobExecutor implements JobExecutor {
     if (output == null) {
       output = emptyOutput(consumer);
     }
+    if (Polls.isPolling() && !success && (command.failure != null || !command.exit.path("denied").asBoolean())) {
+      throw new JobExecutionException("Fairlead: keeping the cached resources: " + command.error().trim(), null);
+    }
     if (success && !readOnly) {
       TaskWarnings.addToTaskLog(command.error());
     }
@@ -222,6 +225,9 @@ final class AgentJobExecutor implements JobExecutor {
     Map<String, Object> message = buildRequest(account, arguments);
     if (check != null) {
       message.put("healthCheck", check.toMessage());
+    }
+    if (Polls.isPolling()) {
+      message.put("poll", true);
     }
     if (request.getInputStream() != null) {
       message.put("stdin", readStdin(request)); // Jackson encodes it in base64, as the protocol requires.

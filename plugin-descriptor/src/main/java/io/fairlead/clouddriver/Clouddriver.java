@@ -39,7 +39,7 @@ import org.springframework.util.ReflectionUtils;
  *                       OperationEvent, Task, Status, TaskRepository, JobProvider, JobStatus, JobState
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult
- *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment
+ *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
  *          others       Jackson's ObjectMapper, slf4j with its MDC
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
  *                       ManagedAccount (created by Jackson), KubernetesNamedAccountCredentials (created with
@@ -47,7 +47,8 @@ import org.springframework.util.ReflectionUtils;
  *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
  *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
  *                       taskRepository), the Kubernetes operations (their field description, and its getCredentials),
- *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces),
+ *                       AccountCredentialsProvider (getAll), KubernetesCredentials (getDeclaredNamespaces,
+ *                       getKubectlExecutable), KubernetesCachingAgentDispatcher (buildAllCachingAgents),
  *                       DefaultOrchestrationProcessor (its field taskRepository), KubernetesDeployManifestDescription
  *                       (getManifests, getManifest), KubernetesRunJobOperationDescription (getManifest),
  *                       ManifestController (its field requestQueue), RequestQueue (execute), JobController (its field
@@ -73,6 +74,8 @@ final class Clouddriver {
   private static final String REPOSITORY_SOURCE = SECURITY + "AccountDefinitionSource";
   private static final String CONFIG_FILE_SERVICE = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
+  static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
+  static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
@@ -246,11 +249,17 @@ final class Clouddriver {
   }
 
   /**
-   * Fills the cache from which /credentials reads an account's namespaces. Clouddriver refreshes that cache when it is
-   * read.
+   * Returns an account's namespaces, and fills the cache from which /credentials reads them. Clouddriver refreshes that
+   * cache when it is read. The result is empty if the last refresh failed.
    */
-  static void loadNamespaces(Credentials account) {
-    callGetter(callGetter(account, "getCredentials"), "getDeclaredNamespaces");
+  static Collection<?> loadNamespaces(Credentials account) {
+    return (Collection<?>) callGetter(callGetter(account, "getCredentials"), "getDeclaredNamespaces");
+  }
+
+  /** Reports whether the commands of an account go to an agent. */
+  static boolean usesAgent(Credentials account) {
+    return Objects.toString(callGetter(callGetter(account, "getCredentials"), "getKubectlExecutable"), "")
+        .startsWith(AgentJobExecutor.SCHEME);
   }
 
   /** Returns the request header limit in bytes if the event announces the start of Clouddriver's main web server. */

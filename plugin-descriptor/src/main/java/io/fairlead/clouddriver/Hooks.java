@@ -3,6 +3,7 @@ package io.fairlead.clouddriver;
 import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -33,12 +34,14 @@ final class Hooks implements BeanPostProcessor {
   private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
   private volatile AgentJobExecutor executor;
+  private volatile boolean protectsPolls;
 
   Hooks(DefaultListableBeanFactory beans, Clouddriver clouddriver) {
     this.beans = beans;
     this.clouddriver = clouddriver;
     Environment environment = beans.getBean(Environment.class);
     this.settings = Settings.read(environment);
+    this.selfCheck.setCache(Preconditions.findCache(environment));
     this.bridge = new BridgeClient(settings);
     this.limiter = new HoldLimiter(HoldSettings.read(environment), System::nanoTime);
   }
@@ -62,9 +65,7 @@ final class Hooks implements BeanPostProcessor {
 
     missingControllers.addAll(
         List.of(Clouddriver.OPERATIONS_CONTROLLER, Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
-    registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> () -> missingControllers.forEach(
-        controller -> selfCheck.addWarning("this Clouddriver has no " + controller
-            + ", so the holds, health results and validation of its endpoints are disabled")));
+    registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> this::reportMissingHooks);
     // Add the post-processor directly, not as a bean, so that it sees every bean.
     beans.addBeanPostProcessor(this);
   }
@@ -113,11 +114,36 @@ final class Hooks implements BeanPostProcessor {
       if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
         return beans.getBean(CleanupGuard.class).wrap(bean);
       }
+      if (bean.getClass().getName().equals(Clouddriver.CACHING_AGENT_DISPATCHER)) {
+        return wrapDispatcher(bean);
+      }
       if (Clouddriver.isLoader(bean)) {
         return new SerialLoader<>((AbstractCredentialsLoader<?>) bean, accounts());
       }
       return Clouddriver.isRepository(bean) ? beans.getBean(AccountStorageProxy.class).wrap(bean) : bean;
     });
+  }
+
+  private Object wrapDispatcher(Object dispatcher) {
+    try {
+      Object proxy = new Polls(name -> accounts().snapshot().accounts.get(name)).wrapDispatcher(dispatcher);
+      protectsPolls = Arrays.stream(dispatcher.getClass().getMethods())
+          .anyMatch(method -> method.getName().equals(Clouddriver.BUILD_CACHING_AGENTS));
+      return proxy;
+    } catch (RuntimeException e) {
+      log.warn("Fairlead: cannot extend {}", Clouddriver.CACHING_AGENT_DISPATCHER, e);
+      return dispatcher;
+    }
+  }
+
+  /** Reports the hooks that found no bean. It runs after Clouddriver has created all beans. */
+  private void reportMissingHooks() {
+    missingControllers.forEach(controller -> selfCheck.addWarning("this Clouddriver has no " + controller
+        + ", so the holds, health results and validation of its endpoints are disabled"));
+    if (!protectsPolls && !selfCheck.usesSqlCache()) {
+      selfCheck.addWarning("the plugin cannot extend " + Clouddriver.CACHING_AGENT_DISPATCHER
+          + ", so a disconnected agent can empty the views of its accounts");
+    }
   }
 
   /** Runs a hook. If the hook needs a class or method that this Clouddriver lacks, the bean stays as it is. */

@@ -2,7 +2,6 @@ package io.fairlead.clouddriver;
 
 import java.util.ArrayList;
 import java.util.List;
-import java.util.regex.Pattern;
 import org.springframework.core.env.Environment;
 
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
@@ -10,7 +9,7 @@ final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
   static final String IDENTITY_GUIDE_URL =
       "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
-  private static final Pattern SUPPORTED_URL = Pattern.compile("jdbc:(aws-wrapper:)?(mysql|mariadb|postgresql):");
+  static final String SQL_CACHE = "sql";
 
   private Preconditions() {}
 
@@ -28,23 +27,21 @@ final class Preconditions {
           "the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false ("
           + INSTALL_GUIDE_URL + "#armory)");
     }
-    // Bridges write directly to the tables of Clouddriver's SQL cache.
-    if (!isEnabled(env, "sql.enabled") || "false".equals(env.getProperty("sql.cache.enabled", "false").trim())) {
-      problems.add("Fairlead requires Clouddriver's SQL cache on MySQL or PostgreSQL; "
-          + "set sql.enabled and sql.cache.enabled to true, and redis.cache.enabled to false (" + INSTALL_GUIDE_URL
-          + "#mysql)");
-      return problems;
-    }
-    String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
-        env.getProperty("sql.connection-pools.default.jdbc-url", ""));
-    // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
-    if (url.startsWith("jdbc:") && !SUPPORTED_URL.matcher(url).lookingAt()) {
-      problems.add("Clouddriver's database is not supported (sql.connectionPools.default.jdbcUrl begins with \""
-          + url.split("//", 2)[0] + "\"); "
-          + "the bridge supports only MySQL, MariaDB and PostgreSQL ("
-          + INSTALL_GUIDE_URL + "#mysql)");
-    }
     return problems;
+  }
+
+  /** Returns where Clouddriver keeps its cache, as the protocol's {@code SelfCheck.cache}. */
+  static String findCache(Environment env) {
+    // Clouddriver enables the SQL cache for any value of sql.cache.enabled other than false.
+    if (isEnabled(env, "sql.enabled") && !isDisabled(env, "sql.cache.enabled", "false")) {
+      return SQL_CACHE;
+    }
+    return isDisabled(env, "redis.enabled", "true") || isDisabled(env, "redis.cache.enabled", "true") ? "memory"
+        : "redis";
+  }
+
+  private static boolean isDisabled(Environment env, String key, String defaultValue) {
+    return "false".equalsIgnoreCase(env.getProperty(key, defaultValue).trim());
   }
 
   private static boolean isEnabled(Environment env, String key) {

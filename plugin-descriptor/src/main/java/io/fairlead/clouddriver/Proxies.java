@@ -3,6 +3,7 @@ package io.fairlead.clouddriver;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import org.springframework.util.ClassUtils;
 
 /** Creates dynamic proxies for Clouddriver interfaces whose methods differ between releases. */
 final class Proxies {
@@ -14,12 +15,24 @@ final class Proxies {
   private Proxies() {}
 
   static <T> T wrap(Class<T> type, Handler handler) {
-    return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, (proxy, method, arguments) -> {
+    return type.cast(create(type.getClassLoader(), new Class<?>[] {type}, handler));
+  }
+
+  /** Returns a proxy with all interfaces of the target. It is equal only to itself. */
+  static Object wrapAll(Object target, Handler handler) {
+    Object[] self = new Object[1];
+    self[0] = create(target.getClass().getClassLoader(), ClassUtils.getAllInterfaces(target), (method, arguments) ->
+        method.getName().equals("equals") ? self[0] == arguments[0] : handler.handle(method, arguments));
+    return self[0];
+  }
+
+  private static Object create(ClassLoader loader, Class<?>[] interfaces, Handler handler) {
+    return Proxy.newProxyInstance(loader, interfaces, (proxy, method, arguments) -> {
       try {
         return handler.handle(method, arguments);
       } catch (InvocationTargetException e) {
         throw e.getCause();
       }
-    }));
+    });
   }
 }

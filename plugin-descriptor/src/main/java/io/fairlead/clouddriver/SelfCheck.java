@@ -35,6 +35,7 @@ final class SelfCheck {
   private final List<String> warnings = new CopyOnWriteArrayList<>();
   private volatile String error;
   private volatile boolean commandsVerified;
+  private volatile String cache = "";
 
   /** Reports whether a command belongs to the check, and records that it has reached the executor. */
   static boolean intercept(List<String> command) {
@@ -83,6 +84,15 @@ final class SelfCheck {
     warnings.add(warning);
   }
 
+  /** Records where Clouddriver keeps its cache. */
+  void setCache(String cache) {
+    this.cache = cache;
+  }
+
+  boolean usesSqlCache() {
+    return cache.equals(Preconditions.SQL_CACHE);
+  }
+
   /** Returns why agent accounts do not work, or null. */
   String error() {
     return error;
@@ -95,6 +105,7 @@ final class SelfCheck {
   /** Returns the protocol's {@code GetStatusRequest}. */
   Map<String, ?> toMessage() {
     return Map.of("selfCheck",
-        Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings()));
+        Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
+            "cache", cache));
   }
 }

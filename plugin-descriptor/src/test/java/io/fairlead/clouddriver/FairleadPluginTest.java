@@ -29,11 +29,13 @@ import org.springframework.core.env.StandardEnvironment;
 class FairleadPluginTest {
   static final URL PLUGIN_CLASSES = FairleadPlugin.class.getProtectionDomain().getCodeSource().getLocation();
   static final Map<String, Object> SQL_CACHE = Map.of("sql.enabled", "true", "sql.cache.enabled", "true");
+  static final Map<String, Object> ARMORY = Map.of("armory.kubesvc.enabled", "true");
   /** Matches the classes without which no plugin can be loaded. */
   static final Pattern FRAMEWORK = Pattern.compile(
       "org\\.(pf4j|slf4j)\\..*|.*\\.PrivilegedSpringPlugin|org\\.springframework\\.beans\\.factory\\..*");
-  /** Matches the classes that only the hook for Jobs uses. */
-  static final Pattern OPTIONAL = Pattern.compile("com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*");
+  /** Matches the classes that only the hooks for Jobs and for polls use. */
+  static final Pattern OPTIONAL = Pattern.compile(
+      "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|springframework\\.aop)\\..*");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
   static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {
@@ -61,9 +63,9 @@ class FairleadPluginTest {
 
   @Test
   void reportsHealthInSpringBoot2And3() throws Exception {
-    HealthIndicator indicator = start(name -> false, Map.of()).getBean(HealthIndicator.class);
+    HealthIndicator indicator = start(name -> false, ARMORY).getBean(HealthIndicator.class);
     assertEquals("UNKNOWN", indicator.health().getStatus().getCode());
-    assertTrue(indicator.getHealth(true).getDetails().get("refused").toString().contains("sql.enabled"));
+    assertTrue(indicator.getHealth(true).getDetails().get("refused").toString().contains("armory.kubesvc.enabled"));
     assertEquals(Map.of(), indicator.getHealth(false).getDetails());
     assertEquals(indicator, indicator);
   }
@@ -71,10 +73,10 @@ class FairleadPluginTest {
   @Test
   void reportsHealthInSpringBoot4() throws Exception {
     org.springframework.boot.health.contributor.HealthIndicator indicator =
-        start(name -> name.startsWith("org.springframework.boot.actuate."), Map.of())
+        start(name -> name.startsWith("org.springframework.boot.actuate."), ARMORY)
             .getBean(org.springframework.boot.health.contributor.HealthIndicator.class);
     assertEquals("UNKNOWN", indicator.health().getStatus().getCode());
-    assertTrue(indicator.health(true).getDetails().get("refused").toString().contains("sql.enabled"));
+    assertTrue(indicator.health(true).getDetails().get("refused").toString().contains("armory.kubesvc.enabled"));
     assertEquals(Map.of(), indicator.health(false).getDetails());
   }
 

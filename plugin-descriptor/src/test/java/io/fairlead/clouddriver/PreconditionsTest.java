@@ -12,15 +12,17 @@ import org.springframework.core.env.StandardEnvironment;
 
 class PreconditionsTest {
   private static List<String> findProblems(String... changes) {
-    Map<String, Object> settings = new HashMap<>(Map.of(
-        "sql.enabled", true, "sql.cache.enabled", "true",
-        "sql.connectionPools.default.jdbcUrl", "jdbc:mysql://mysql:3306/clouddriver"));
+    return Preconditions.findProblems(environment(changes));
+  }
+
+  private static StandardEnvironment environment(String... changes) {
+    Map<String, Object> settings = new HashMap<>(Map.of("sql.enabled", true, "sql.cache.enabled", "true"));
     for (int i = 0; i < changes.length; i += 2) {
       settings.put(changes[i], changes[i + 1]);
     }
     StandardEnvironment env = new StandardEnvironment();
     env.getPropertySources().addFirst(new MapPropertySource("test", settings));
-    return Preconditions.findProblems(env);
+    return env;
   }
 
   private static void assertProblem(String want, String... changes) {
@@ -31,11 +33,8 @@ class PreconditionsTest {
   }
 
   @Test
-  void acceptsMySqlAndMariaDb() {
+  void acceptsDisabledArmoryScaleAgent() {
     assertEquals(List.of(), findProblems());
-    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:mariadb://m/clouddriver"));
-    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl",
-        "encrypted:secrets-manager!r:us-west-2!s:clouddriver!k:url"));
     assertEquals(List.of(), findProblems("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "false",
         "armory.kubesvc.enabled", "false"));
   }
@@ -48,23 +47,12 @@ class PreconditionsTest {
   }
 
   @Test
-  void rejectsRedisCache() {
-    assertProblem("set sql.enabled and sql.cache.enabled to true", "sql.enabled", "false");
-    assertProblem("redis.cache.enabled to false", "sql.cache.enabled", "false");
-  }
-
-  @Test
-  void acceptsPostgres() {
-    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://db/clouddriver"));
-    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:aws-wrapper:postgresql://db/cd"));
-  }
-
-  @Test
-  void rejectsOtherDatabaseWithoutLeakingUrl() {
-    assertProblem("begins with \"jdbc:sqlserver:\"", "sql.connectionPools.default.jdbcUrl",
-        "jdbc:sqlserver://user:hunter2@db/clouddriver");
-    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:sqlserver://user:hunter2@db/clouddriver")
-        .toString().contains("hunter2"));
+  void acceptsAndReportsEveryCache() {
+    assertEquals(List.of(), findProblems("sql.enabled", "false"));
+    assertEquals("sql", Preconditions.findCache(environment()));
+    assertEquals("redis", Preconditions.findCache(new StandardEnvironment()));
+    assertEquals("redis", Preconditions.findCache(environment("sql.cache.enabled", "false")));
+    assertEquals("memory", Preconditions.findCache(environment("sql.enabled", "false", "redis.enabled", "false")));
   }
 
   @Test
