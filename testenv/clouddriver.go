@@ -61,7 +61,7 @@ func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	return err
 }
 
-// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider, and SQL or Redis storage.
+// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider and SQL storage.
 func (c *clouddriverComponent) config() map[string]any {
 	pool := func(overrides map[string]any) map[string]any {
 		settings := map[string]any{
@@ -116,10 +116,6 @@ func (c *clouddriverComponent) config() map[string]any {
 			"fiat":    map[string]any{"baseUrl": "http://fiat.invalid"},
 			"front50": map[string]any{"baseUrl": "http://front50.invalid"},
 		},
-	}
-	if c.redisPort != 0 {
-		delete(config, "sql")
-		config["redis"] = map[string]any{"connection": "redis://" + loopback(c.redisPort)}
 	}
 	extensibility := map[string]any{"plugins-root-path": c.file("plugins"), "enable-default-repositories": false}
 	if c.pluginJar != "" {
@@ -176,6 +172,11 @@ func (c *clouddriverComponent) install() (process.Spec, error) {
 		}
 	}
 	settings := c.config()
+	if c.redisPort != 0 {
+		if err := c.useRedis(settings); err != nil {
+			return process.Spec{}, err
+		}
+	}
 	if c.configure != nil {
 		c.configure(settings)
 	}

@@ -31,32 +31,6 @@ func Redis(t testing.TB) string {
 	return loopback(port)
 }
 
-// cacheRedisName is the name of the Redis server that holds Clouddriver's cache. Orca has its own server.
-const cacheRedisName = "redis-cache"
-
-func (u *launcher) startCacheRedis(ctx context.Context) error {
-	u.progress.Update(cacheRedisName, "starting")
-	dir := u.file(cacheRedisName)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	spec, err := redisSpec(ctx, u.cache, dir, u.logPath(cacheRedisName), u.cacheRedisPort)
-	if err != nil {
-		return err
-	}
-	spec.Name = cacheRedisName
-	p, err := u.start(ctx, spec)
-	if err != nil {
-		return err
-	}
-	if err := awaitHealthy(ctx, p); err != nil {
-		return err
-	}
-	u.progress.Finish(cacheRedisName, "ready on %s", loopback(u.cacheRedisPort))
-	u.cacheRedisReady.set(struct{}{})
-	return nil
-}
-
 // redisSpec returns the process of a Redis server that runs in dir and keeps its data only in memory.
 func redisSpec(ctx context.Context, cache *build.Cache, dir, log string, port int) (process.Spec, error) {
 	program, err := cache.Tool(ctx, build.Redis())

@@ -67,8 +67,8 @@ func fullTier(unit []string) Plan {
 				moduleSuiteStep("install"), suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
-				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), pluginStep(), packagerStep(),
-				containerStep(),
+				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
+				pluginStep(), packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.

@@ -1,0 +1,119 @@
+package plugin
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// newPollingServer returns a server in polling mode that skips the account "paused".
+func newPollingServer(t *testing.T, r runnerFunc) *Server {
+	t.Helper()
+	s := newTestServer(t, filepath.Join(t.TempDir(), "secret"), newFakeRegistry(), r)
+	s.opts.Polling = &Polling{SkipReason: func(account string) string {
+		return map[string]string{"paused": "caching is paused"}[account]
+	}}
+	return s
+}
+
+func listOf(kinds ...string) *linkv1.Operation {
+	return &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{Kinds: kinds}}}
+}
+
+func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
+	s := newPollingServer(t, func(ctx context.Context, _ string, op *linkv1.Operation, _ bool,
+		output io.Writer) (*linkv1.Outcome, error) {
+		if !call.IsRepeatedRead(ctx) {
+			t.Error("the poll would get a history entry")
+		}
+		for _, kind := range op.GetList().GetKinds() {
+			if strings.HasPrefix(kind, "removed") {
+				return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: kind}), nil
+			}
+		}
+		_, err := io.WriteString(output, strings.Join(op.GetList().GetKinds(), ","))
+		return doneOutcome(), err
+	})
+	for kinds, want := range map[string]string{"pod,removedA,job,removedB": "pod,job", "removedA": ""} {
+		var output strings.Builder
+		outcome, err := s.runPoll(t.Context(), "prod", listOf(strings.Split(kinds, ",")...), &output)
+		if err != nil || len(outcome.GetFailures()) > 0 || output.String() != want {
+			t.Errorf("%s: got %q, %v and %v; want %q", kinds, output.String(), outcome, err, want)
+		}
+	}
+}
+
+func TestPoll_WaitsForASlotUnlessItIsSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var started atomic.Int32
+		finish := make(chan struct{})
+		s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+			error) {
+			started.Add(1)
+			<-finish
+			return doneOutcome(), nil
+		})
+		for range maxConcurrentPolls + 1 {
+			go func() { _, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard) }()
+		}
+		synctest.Wait()
+		if n := started.Load(); n != maxConcurrentPolls {
+			t.Errorf("%d polls are running, want %d", n, maxConcurrentPolls)
+		}
+		if _, err := s.runPoll(t.Context(), "paused", listOf("pod"), io.Discard); err == nil ||
+			err.Error() != `account "paused" was not polled: caching is paused` {
+			t.Errorf("unexpected error: %v", err)
+		}
+		close(finish)
+		synctest.Wait()
+		if n := started.Load(); n != maxConcurrentPolls+1 {
+			t.Errorf("%d polls ran, want %d", n, maxConcurrentPolls+1)
+		}
+	})
+}
+
+func TestIsOnlyDenied_RejectsAnyOtherFailure(t *testing.T) {
+	forbidden := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403}
+	if !isOnlyDenied(doneOutcome(forbidden, forbidden)) {
+		t.Error("a poll with two forbidden kinds must be cached")
+	}
+	for _, outcome := range []*linkv1.Outcome{
+		nil,
+		doneOutcome(),
+		doneOutcome(forbidden, &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 500}),
+		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: "proxy: 403 Forbidden"}),
+		{State: linkv1.Outcome_STATE_CANCELLED, Failures: []*linkv1.Failure{forbidden}},
+	} {
+		if isOnlyDenied(outcome) {
+			t.Errorf("%v must not be cached", outcome)
+		}
+	}
+}
+
+func TestAccountToProto_LetsClouddriverPollAccountsButNotGroups(t *testing.T) {
+	a := newAccount("prod", "shop")
+	a.Declaration.CustomResources = []*linkv1.CustomResource{{KubernetesKind: "CronTab"}}
+	a.ClusterInfo.CustomResources = []*linkv1.CustomResource{
+		{KubernetesKind: "CronTab.example.com"}, {KubernetesKind: "Widget.example.com"},
+	}
+	for _, c := range []struct {
+		polling, group bool
+		threads        float64
+		declared       []string
+	}{{true, false, 1, []string{"CronTab.example.com"}}, {true, true, 0, nil}, {false, false, 0, nil}} {
+		a.IsGroup = c.group
+		m, err := accountToProto(a, c.polling)
+		if err != nil || m.GetDefinition().AsMap()["cacheThreads"] != c.threads ||
+			!slices.Equal(m.GetDeclaredCustomKinds(), c.declared) {
+			t.Errorf("%+v: got %v, %v", c, m, err)
+		}
+	}
+}
