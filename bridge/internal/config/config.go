@@ -153,7 +153,7 @@ type Cache struct {
 	Policies []CachePolicy
 }
 
-// IsPolling reports whether the bridge runs in polling mode, in which it neither reads nor writes Clouddriver's cache.
+// IsPolling reports whether the bridge runs in polling mode, in which it does not write Clouddriver's cache.
 func (c *Cache) IsPolling() bool { return c.Mode == CacheModePolling }
 
 // Accounts configures account policies, groups, limits and automatic removal.

@@ -29,23 +29,31 @@ type Polling struct {
 }
 
 // runPoll runs a list for one of Clouddriver's caching agents.
-//
-// It omits the kinds that the cluster does not serve. For its own accounts, Clouddriver finds these kinds with
-// checkPermissionsOnStartup. Agent accounts cannot use that setting, because Clouddriver would then reject a kind until
-// its next restart if the agent was disconnected during the check.
 func (s *Server) runPoll(ctx context.Context, account string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	if reason := s.opts.Polling.SkipReason(account); reason != "" {
+		s.pollResults.recordSkipped(account)
 		return nil, fmt.Errorf("account %q was not polled: %s", account, reason)
 	}
 	select {
 	case s.pollSlots <- struct{}{}:
 		defer func() { <-s.pollSlots }()
 	case <-ctx.Done():
+		s.pollResults.record(account, op, nil, fmt.Errorf("no poll slot was free: %w", ctx.Err()))
 		return nil, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), pollTimeout)
 	defer cancel()
+	outcome, err := s.listServedKinds(ctx, account, op, output)
+	s.pollResults.record(account, op, outcome, err)
+	return outcome, err
+}
+
+// listServedKinds runs a list without the kinds that the cluster does not serve. For its own accounts, Clouddriver finds
+// these kinds with checkPermissionsOnStartup. Agent accounts cannot use that setting, because Clouddriver would then
+// reject a kind until its next restart if the agent was disconnected during the check.
+func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, error) {
 	for {
 		outcome, err := s.opts.Runner.Run(ctx, account, op, false, output)
 		i := indexOfUnknownKind(op.GetList().GetKinds(), outcome)

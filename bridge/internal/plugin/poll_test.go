@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -116,4 +117,38 @@ func TestAccountToProto_LetsClouddriverPollAccountsButNotGroups(t *testing.T) {
 			t.Errorf("%+v: got %v, %v", c, m, err)
 		}
 	}
+}
+
+func TestPollProblem_LastsUntilTheSameListSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failures []*linkv1.Failure
+		s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+			error) {
+			return doneOutcome(failures...), nil
+		})
+		denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden", Message: "no pods"}
+		for _, step := range []struct {
+			account, kind string
+			fails         bool
+			want          string
+		}{
+			{"prod", "customResourceDefinition", true, ""},
+			{"prod", "pod", true, "account prod: Error from server (Forbidden): no pods"},
+			{"prod", "job", false, "account prod:"},
+			{"dev", "pod", true, "2 accounts, including dev:"},
+			{"dev", "pod", false, "account prod:"},
+		} {
+			if failures = nil; step.fails {
+				failures = append(failures, denied)
+			}
+			_, _ = s.runPoll(t.Context(), step.account, listOf(step.kind), io.Discard)
+			if got := s.PollProblem(); (got == "") != (step.want == "") || !strings.Contains(got, step.want) {
+				t.Errorf("after %+v, the problem is %q", step, got)
+			}
+		}
+		time.Sleep(pollFailureTTL + time.Second)
+		if got := s.PollProblem(); got != "" {
+			t.Errorf("an old failure is still reported: %s", got)
+		}
+	})
 }

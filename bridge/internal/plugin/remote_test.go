@@ -89,7 +89,7 @@ func startTLSServer(t *testing.T, accounts call.Accounts, identify func(name str
 func rejectionCount(t *testing.T, s *Server) float64 {
 	t.Helper()
 	families, err := s.opts.Metrics.(*prometheus.Registry).Gather()
-	if err != nil || len(families) != 1 || families[0].GetName() != "fairlead_bridge_plugin_refused_total" {
+	if err != nil || len(families) == 0 || families[0].GetName() != "fairlead_bridge_plugin_refused_total" {
 		t.Fatal(families, err)
 	}
 	return families[0].GetMetric()[0].GetCounter().GetValue()

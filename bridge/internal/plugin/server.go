@@ -93,6 +93,7 @@ type Server struct {
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
 	selfCheck        selfCheckTracker
+	pollResults      *pollResults
 	operationSlots   chan struct{} // semaphore with one slot for each operation
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
@@ -114,6 +115,7 @@ func New(opts Options) (*Server, error) {
 		opts:           opts,
 		callTracker:    opts.CallTracker,
 		operationSlots: make(chan struct{}, maxConcurrentOperations),
+		pollResults:    newPollResults(),
 		pollSlots:      make(chan struct{}, maxConcurrentPolls),
 		stopping:       make(chan struct{}),
 		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
@@ -124,7 +126,7 @@ func New(opts Options) (*Server, error) {
 		}),
 	}
 	if opts.Metrics != nil {
-		opts.Metrics.MustRegister(s.rejectedRequests)
+		opts.Metrics.MustRegister(s.rejectedRequests, s.pollResults.total)
 	}
 	switch {
 	case opts.RemoteAuth != nil:

@@ -36,6 +36,8 @@ type Options struct {
 	IsConfigInvalid func() bool
 	// ClouddriverCache returns where Clouddriver keeps its cache, as its plugin reported, or "" if that is unknown.
 	ClouddriverCache func() string
+	// PollProblem describes the failing polls in polling mode, or returns "".
+	PollProblem func() string
 	// MetricsErr returns the reason why metrics cannot be served, or nil.
 	MetricsErr func() error
 	Log        *slog.Logger

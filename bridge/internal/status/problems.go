@@ -41,11 +41,11 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	return list
 }
 
-// cacheProblem returns why the resources that agents report cannot reach Clouddriver, or "".
+// cacheProblem returns why resources do not reach Clouddriver's cache, or "".
 func (m *Monitor) cacheProblem() string {
 	switch cache := m.opts.ClouddriverCache(); {
 	case m.opts.Config.Cache.IsPolling():
-		return ""
+		return m.opts.PollProblem()
 	case cache != "" && cache != "sql":
 		return `Spinnaker shows no resources of agent accounts, because cache.mode is "sql" and Clouddriver does not use ` +
 			`its SQL cache; set cache.mode to "polling" and restart the bridge`
