@@ -130,6 +130,12 @@ func (r *credentialedTransport) unauthorizedMessage(now time.Time) string {
 
 // checkAllKindsForbidden returns a problem message if the account cannot list any of its kinds, and "" otherwise.
 func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
+	c.mu.Lock()
+	cachesNothing := c.watchedKinds != nil && len(c.watchedKinds) == 0
+	c.mu.Unlock()
+	if cachesNothing { // The watches of namespaces and CRDs are optional.
+		return "", nil
+	}
 	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
 		return "", err

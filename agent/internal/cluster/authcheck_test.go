@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -185,4 +186,21 @@ func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
 	}
 	f.cluster.SetConfigProblem("")
 	f.eventually("the problem is cleared", func() bool { return f.reportedProblem() == "" })
+}
+
+// In polling mode, the only watches are those of namespaces and CRDs, which a Role cannot grant.
+func TestAuthCheck_AcceptsAccountThatCachesNoKind(t *testing.T) {
+	f, m := newFaultFixture(t)
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"pod"}, OmitKinds: []string{"pod"}})
+	m.rejectPaths(func(path string) bool {
+		return strings.HasSuffix(path, "/customresourcedefinitions") || strings.HasSuffix(path, "/namespaces")
+	}, http.StatusForbidden, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403}`)
+	f.run()
+	f.eventually("all watches are forbidden", func() bool {
+		kinds := f.cluster.Status().Kinds
+		return len(kinds) > 0 && !slices.ContainsFunc(kinds, func(k KindStatus) bool { return k.State != "forbidden" })
+	})
+	if problem, err := f.cluster.checkCredentials(t.Context()); problem != "" || err != nil {
+		t.Errorf("got the problem %q and the error %v", problem, err)
+	}
 }
