@@ -68,7 +68,8 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	if !found {
 		return commandResult{op: op, err: unknownAccountError(m.GetAccount(), complete)}
 	}
-	if isNamespaceList(op) {
+	// A poll caches the namespaces, so it needs more than their names.
+	if isNamespaceList(op) && !m.GetPoll() {
 		return serveNamespaces(account, op, out)
 	}
 	op.Caller = &linkv1.Caller{User: m.GetUser(), Execution: m.GetExecution()}

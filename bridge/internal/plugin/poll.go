@@ -6,17 +6,23 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 const (
-	// maxConcurrentPolls keeps most operation slots free for deploys. Further polls wait.
-	maxConcurrentPolls = 256
+	// maxConcurrentPolls leaves most of an agent's operation slots to deploys, even if that agent serves all accounts.
+	// Further polls wait.
+	maxConcurrentPolls = 64
+	// maxConcurrentRetries is a separate limit for accounts whose last poll failed, so that clusters that do not
+	// respond cannot delay the others.
+	maxConcurrentRetries = 16
 	// pollTimeout limits how long a cluster that does not respond can occupy a slot. It is Clouddriver's default
 	// timeout for a whole run of a caching agent.
 	pollTimeout = 5 * time.Minute
@@ -35,9 +41,13 @@ func (s *Server) runPoll(ctx context.Context, account string, op *linkv1.Operati
 		s.pollResults.recordSkipped(account)
 		return nil, fmt.Errorf("account %q was not polled: %s", account, reason)
 	}
+	slots := s.pollSlots
+	if s.pollResults.isFailing(account) {
+		slots = s.pollRetrySlots
+	}
 	select {
-	case s.pollSlots <- struct{}{}:
-		defer func() { <-s.pollSlots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		s.pollResults.record(account, op, nil, fmt.Errorf("no poll slot was free: %w", ctx.Err()))
 		return nil, ctx.Err()
@@ -69,18 +79,22 @@ func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1
 }
 
 // indexOfUnknownKind returns the index of the kind that failed a list because the cluster does not serve it, or -1.
+// Every supported cluster serves the default kinds, so such a kind is unknown only if discovery failed.
 func indexOfUnknownKind(kinds []string, outcome *linkv1.Outcome) int {
 	failures := outcome.GetFailures()
-	if len(failures) != 1 || failures[0].GetCause() != linkv1.Failure_CAUSE_UNKNOWN_KIND {
+	if len(failures) != 1 || failures[0].GetCause() != linkv1.Failure_CAUSE_UNKNOWN_KIND ||
+		slices.ContainsFunc(cats.DefaultTypes(), cats.ParseType(failures[0].GetMessage()).Equal) {
 		return -1
 	}
 	return slices.Index(kinds, failures[0].GetMessage())
 }
 
-// isOnlyDenied reports whether an operation ran, and failed only because the API server denied access.
+// isOnlyDenied reports whether an operation ran, and failed only because the API server denied access. A gateway
+// in front of the API server can also respond with 403, but not with the API server's message.
 func isOnlyDenied(outcome *linkv1.Outcome) bool {
 	return outcome.GetState() == linkv1.Outcome_STATE_DONE && len(outcome.GetFailures()) > 0 &&
 		!slices.ContainsFunc(outcome.GetFailures(), func(f *linkv1.Failure) bool {
-			return f.GetCause() != linkv1.Failure_CAUSE_SERVER || f.GetCode() != http.StatusForbidden
+			return f.GetCause() != linkv1.Failure_CAUSE_SERVER || f.GetCode() != http.StatusForbidden ||
+				!strings.Contains(f.GetMessage(), " is forbidden: ")
 		})
 }

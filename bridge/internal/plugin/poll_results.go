@@ -35,6 +35,7 @@ type pollFailure struct {
 	// list identifies the namespace and the kinds. Only a later success of the same list clears the failure.
 	list   string
 	reason string
+	denied bool
 	at     time.Time
 }
 
@@ -70,8 +71,16 @@ func (p *pollResults) record(account string, op *linkv1.Operation, outcome *link
 	// Clouddriver lists the CRDs of every account, although an account that is limited to namespaces cannot.
 	case code != 0 && list != "/customResourceDefinition":
 		reason := truncate.Text(strings.Join(strings.Fields(stderr), " "), maxPollReasonRunes)
-		p.failures[account] = pollFailure{list: list, reason: reason, at: time.Now()}
+		p.failures[account] = pollFailure{list: list, reason: reason, denied: result == "denied", at: time.Now()}
 	}
+}
+
+// isFailing reports whether an account has a poll that failed for a reason other than a denial.
+func (p *pollResults) isFailing(account string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	failure, found := p.failures[account]
+	return found && !failure.denied && time.Since(failure.at) <= pollFailureTTL
 }
 
 // recordSkipped counts a poll of an account that is disconnected or paused. The account's own state shows that.

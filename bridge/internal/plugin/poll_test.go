@@ -36,7 +36,7 @@ func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
 			t.Error("the poll would get a history entry")
 		}
 		for _, kind := range op.GetList().GetKinds() {
-			if strings.HasPrefix(kind, "removed") {
+			if strings.HasPrefix(kind, "removed") || kind == "replicaSet" {
 				return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: kind}), nil
 			}
 		}
@@ -49,6 +49,10 @@ func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
 		if err != nil || len(outcome.GetFailures()) > 0 || output.String() != want {
 			t.Errorf("%s: got %q, %v and %v; want %q", kinds, output.String(), outcome, err, want)
 		}
+	}
+	if outcome, _ := s.runPoll(t.Context(), "prod", listOf("pod", "replicaSet"), io.Discard); len(
+		outcome.GetFailures()) == 0 {
+		t.Error("the poll succeeded without a default kind, so Clouddriver would evict that kind")
 	}
 }
 
@@ -82,7 +86,7 @@ func TestPoll_WaitsForASlotUnlessItIsSkipped(t *testing.T) {
 }
 
 func TestIsOnlyDenied_RejectsAnyOtherFailure(t *testing.T) {
-	forbidden := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403}
+	forbidden := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Message: "pods is forbidden: no role"}
 	if !isOnlyDenied(doneOutcome(forbidden, forbidden)) {
 		t.Error("a poll with two forbidden kinds must be cached")
 	}
@@ -91,6 +95,7 @@ func TestIsOnlyDenied_RejectsAnyOtherFailure(t *testing.T) {
 		doneOutcome(),
 		doneOutcome(forbidden, &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 500}),
 		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: "proxy: 403 Forbidden"}),
+		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Message: "<html>Forbidden (get pods)"}),
 		{State: linkv1.Outcome_STATE_CANCELLED, Failures: []*linkv1.Failure{forbidden}},
 	} {
 		if isOnlyDenied(outcome) {
@@ -149,6 +154,28 @@ func TestPollProblem_LastsUntilTheSameListSucceeds(t *testing.T) {
 		time.Sleep(pollFailureTTL + time.Second)
 		if got := s.PollProblem(); got != "" {
 			t.Errorf("an old failure is still reported: %s", got)
+		}
+	})
+}
+
+func TestPoll_FailingAccountDoesNotDelayOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newPollingServer(t, func(ctx context.Context, account string, _ *linkv1.Operation, _ bool,
+			_ io.Writer) (*linkv1.Outcome, error) {
+			if account == "hanging" {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return doneOutcome(), nil
+		})
+		_, _ = s.runPoll(t.Context(), "hanging", listOf("pod"), io.Discard)
+		for range maxConcurrentPolls {
+			go func() { _, _ = s.runPoll(t.Context(), "hanging", listOf("pod"), io.Discard) }()
+		}
+		synctest.Wait()
+		start := time.Now()
+		if _, err := s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard); err != nil || time.Since(start) > 0 {
+			t.Errorf("the poll waited %s and returned %v", time.Since(start), err)
 		}
 	})
 }

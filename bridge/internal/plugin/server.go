@@ -96,6 +96,7 @@ type Server struct {
 	pollResults      *pollResults
 	operationSlots   chan struct{} // semaphore with one slot for each operation
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
+	pollRetrySlots   chan struct{} // the same for accounts whose polls fail
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	rejectedRequests prometheus.Counter
 }
@@ -116,6 +117,7 @@ func New(opts Options) (*Server, error) {
 		callTracker:    opts.CallTracker,
 		operationSlots: make(chan struct{}, maxConcurrentOperations),
 		pollResults:    newPollResults(),
+		pollRetrySlots: make(chan struct{}, maxConcurrentRetries),
 		pollSlots:      make(chan struct{}, maxConcurrentPolls),
 		stopping:       make(chan struct{}),
 		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
