@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 import org.springframework.core.env.Environment;
 
 /** Checks the Clouddriver settings that the plugin requires. Each problem identifies the setting to change. */
@@ -9,6 +10,7 @@ final class Preconditions {
   static final String INSTALL_GUIDE_URL = "https://github.com/fairlead/fairlead/blob/main/docs/install.md";
   static final String IDENTITY_GUIDE_URL =
       "https://github.com/fairlead/fairlead/blob/main/docs/identity.md#the-plugins-endpoint";
+  private static final Pattern SUPPORTED_URL = Pattern.compile("jdbc:(aws-wrapper:)?(mysql|mariadb|postgresql):");
   static final String SQL_CACHE = "sql";
 
   private Preconditions() {}
@@ -26,6 +28,15 @@ final class Preconditions {
       problems.add(
           "the Armory Scale Agent built into this Clouddriver is enabled; set armory.kubesvc.enabled to false ("
           + INSTALL_GUIDE_URL + "#armory)");
+    }
+    String url = env.getProperty("sql.connectionPools.default.jdbcUrl",
+        env.getProperty("sql.connection-pools.default.jdbc-url", ""));
+    // A value without the jdbc: prefix is a secret reference, which Clouddriver resolves later.
+    if (findCache(env).equals(SQL_CACHE) && url.startsWith("jdbc:") && !SUPPORTED_URL.matcher(url).lookingAt()) {
+      problems.add("Clouddriver's database is not supported (sql.connectionPools.default.jdbcUrl begins with \""
+          + url.split("//", 2)[0] + "\"); "
+          + "the bridge supports only MySQL, MariaDB and PostgreSQL ("
+          + INSTALL_GUIDE_URL + "#mysql)");
     }
     return problems;
   }

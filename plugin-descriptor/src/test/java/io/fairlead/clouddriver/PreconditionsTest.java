@@ -16,7 +16,9 @@ class PreconditionsTest {
   }
 
   private static StandardEnvironment environment(String... changes) {
-    Map<String, Object> settings = new HashMap<>(Map.of("sql.enabled", true, "sql.cache.enabled", "true"));
+    Map<String, Object> settings = new HashMap<>(Map.of(
+        "sql.enabled", true, "sql.cache.enabled", "true",
+        "sql.connectionPools.default.jdbcUrl", "jdbc:mysql://mysql:3306/clouddriver"));
     for (int i = 0; i < changes.length; i += 2) {
       settings.put(changes[i], changes[i + 1]);
     }
@@ -33,8 +35,11 @@ class PreconditionsTest {
   }
 
   @Test
-  void acceptsDisabledArmoryScaleAgent() {
+  void acceptsMySqlAndMariaDb() {
     assertEquals(List.of(), findProblems());
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:mariadb://m/clouddriver"));
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl",
+        "encrypted:secrets-manager!r:us-west-2!s:clouddriver!k:url"));
     assertEquals(List.of(), findProblems("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled", "false",
         "armory.kubesvc.enabled", "false"));
   }
@@ -53,6 +58,20 @@ class PreconditionsTest {
     assertEquals("redis", Preconditions.findCache(new StandardEnvironment()));
     assertEquals("redis", Preconditions.findCache(environment("sql.cache.enabled", "false")));
     assertEquals("memory", Preconditions.findCache(environment("sql.enabled", "false", "redis.enabled", "false")));
+  }
+
+  @Test
+  void acceptsPostgres() {
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:postgresql://db/clouddriver"));
+    assertEquals(List.of(), findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:aws-wrapper:postgresql://db/cd"));
+  }
+
+  @Test
+  void rejectsOtherDatabaseWithoutLeakingUrl() {
+    assertProblem("begins with \"jdbc:sqlserver:\"", "sql.connectionPools.default.jdbcUrl",
+        "jdbc:sqlserver://user:hunter2@db/clouddriver");
+    assertTrue(!findProblems("sql.connectionPools.default.jdbcUrl", "jdbc:sqlserver://user:hunter2@db/clouddriver")
+        .toString().contains("hunter2"));
   }
 
   @Test
