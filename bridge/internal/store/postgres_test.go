@@ -156,7 +156,9 @@ func testReadOnlyTemplates(t *testing.T, d *storetest.DB) {
 }
 
 // testLimitedDeleteRechecks renews one of two expired rows while a DELETE with a LIMIT waits for that row.
+// Without FOR UPDATE, older minor releases such as 14.12 delete the renewed row.
 func testLimitedDeleteRechecks(t *testing.T, d *storetest.DB) {
+	d.Exec(t, "ALTER DATABASE "+d.Name+" SET enable_seqscan = off") // A large table would get a TID scan too.
 	s := d.Open(t)
 	for _, object := range []string{"expired", "renewed"} {
 		must.NoError(t, s.PutGroupObject(t.Context(),
