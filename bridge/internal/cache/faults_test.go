@@ -106,7 +106,11 @@ func testKilledConnections(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 					killed++
 				}
 			}
-			time.Sleep(20 * time.Millisecond)
+			// Wait for a commit. On a busy machine, each new connection would otherwise be killed before it is usable.
+			before, _ := b.writer.CommittedTotals()
+			for rows := before; rows == before && ctx.Err() == nil; rows, _ = b.writer.CommittedTotals() {
+				time.Sleep(20 * time.Millisecond)
+			}
 		}
 	})
 	t.Logf("%d connections killed", killed)
