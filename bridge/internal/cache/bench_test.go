@@ -127,8 +127,9 @@ func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, conn
 	var wg sync.WaitGroup
 	for part := range slices.Chunk(accounts, (len(accounts)+connections-1)/connections) {
 		wg.Go(func() {
-			db, err := testenv.OpenDatabase(b.DSN +
-				b.Pick("&interpolateParams=true", "&default_query_exec_mode=cache_statement"))
+			// The baseline compresses as the writer does.
+			db, err := testenv.OpenDatabase(b.DSN + b.Pick("&interpolateParams=true",
+				"&default_query_exec_mode=cache_statement&default_toast_compression=lz4"))
 			if err != nil {
 				t.Error(err)
 				return
