@@ -3,10 +3,19 @@ package console_test
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
@@ -25,4 +34,33 @@ func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
 	})
 	_, findings := f.Post(service+"Diagnose", "{}")
 	expectText(t, findings, "no agent is connected for rejected, unassigned,")
+}
+
+func TestDoctor_ReportsFailingPolls(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	c := bridgetest.NewConfig(t, d.DSN)
+	c.Cache.Mode = config.CacheModePolling
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	f.WaitForReady()
+	f.ConnectAgent(bridgetest.NewHello("agent", "prod")).HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
+		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403}
+	})
+	operator := f.logIn(f.adminToken())
+	f.awaitPage(operator, "/console/accounts?state=connected", `data-key="prod"`)
+
+	secret, err := os.ReadFile(f.Config.Plugin.SecretFile)
+	must.NoError(t, err)
+	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: "prod", Poll: true,
+		Arguments: strings.Fields("-o json get pod")})
+	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
+	stream, err := clouddriverv1connect.NewClouddriverServiceClient(
+		&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+f.Config.Plugin.Address,
+		connect.WithProtoJSON()).Execute(t.Context(), request)
+	must.NoError(t, err)
+	defer stream.Close()
+	for stream.Receive() {
+		continue
+	}
+	must.NoError(t, stream.Err())
+	operator.expectGet("/console/doctor", http.StatusOK, "polls fail for account prod", "list permission")
 }

@@ -63,6 +63,10 @@ type Target struct {
 	Agents []AgentStatus
 	// AccountProblems maps each account that an agent serves to its problem, or to "" if the account is healthy.
 	AccountProblems map[string]string
+	// AccountsError is why a running bridge could not list its accounts, or "".
+	AccountsError string
+	// PollProblem describes the polls that fail in polling mode, or is "".
+	PollProblem string
 	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
 	UnlistedResources map[string][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.

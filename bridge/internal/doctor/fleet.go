@@ -108,15 +108,34 @@ func fleetChecks() []check {
 			return ""
 		}, checkAgentVersions},
 		{"accounts-work", "all accounts are connected and healthy", func(env *checkInput) string {
-			if env.AccountProblems == nil {
+			if env.AccountProblems == nil && env.AccountsError == "" {
 				return "requires a running bridge"
 			}
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
-			return slices.Concat(checkAccountHealth(env), checkUnservedAccounts(env), checkUnlistedResources(env),
-				checkSuspendedAccounts(env))
+			return slices.Concat(checkAccountList(env), checkPolls(env), checkAccountHealth(env),
+				checkUnservedAccounts(env), checkUnlistedResources(env), checkSuspendedAccounts(env))
 		}},
 	}
+}
+
+// checkAccountList reports that the health of the accounts is unknown. The finding is only a warning, because the
+// bridge may be starting, and the database has its own checks.
+func checkAccountList(env *checkInput) []Finding {
+	if env.AccountsError == "" {
+		return nil
+	}
+	return warningFinding("the accounts were not checked: "+env.AccountsError,
+		`resolve any database findings, or wait for the bridge to start, and run "fairlead doctor" again`)
+}
+
+func checkPolls(env *checkInput) []Finding {
+	if env.PollProblem == "" {
+		return nil
+	}
+	return errorFinding(env.PollProblem, "if the API server denies the list, grant the agent the list permission, or "+
+		"exclude the kind or namespace with the account's omitKinds or omitNamespaces; otherwise, check the API server "+
+		"and the agent's log")
 }
 
 // checkUnservedAccounts reports the accounts that no agent serves. The finding is only a warning, because in a large

@@ -27,3 +27,19 @@ func TestUnservedAccounts_NamesCARotation(t *testing.T) {
 		}
 	}
 }
+
+func TestAccountsWork_ReportsFailedListAndFailingPolls(t *testing.T) {
+	for want, test := range map[Level]struct {
+		target Target
+		text   string
+	}{
+		Warning: {Target{AccountsError: "accounts are not loaded yet"}, "accounts are not loaded yet"},
+		Fault:   {Target{AccountProblems: map[string]string{}, PollProblem: "polls fail for a"}, "polls fail for a"},
+	} {
+		findings := Run(t.Context(), &test.target)
+		f := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "accounts-work" })]
+		if f.Level != want || !strings.Contains(f.Text, test.text) || f.Fix == "" {
+			t.Errorf("got %+v, want the level %s, the text %q and a fix", f, want, test.text)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -58,6 +59,9 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		})
 	}
 	s.addAccounts(ctx, target)
+	if s.Config.Cache.IsPolling() {
+		target.PollProblem = s.Plugin.PollProblem()
+	}
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
 		description := "the bridge"
 		if s.Config.Agents.TLS.CertFile != "" {
@@ -76,11 +80,12 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	return findings
 }
 
-// addAccounts adds the state of all accounts to target, including those that never connected. If the accounts are not
-// loaded yet, the doctor skips their check.
+// addAccounts adds the state of all accounts to target, including those that never connected. If the accounts cannot
+// be listed, it adds the reason instead.
 func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) {
 	list, err := s.AccountLister.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
+		target.AccountsError = strings.TrimPrefix(err.Error(), connect.CodeOf(err).String()+": ")
 		return
 	}
 	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}

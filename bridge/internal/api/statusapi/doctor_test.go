@@ -1,0 +1,28 @@
+package statusapi
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// fakeLoadingLister is an AccountLister whose accounts never finish loading.
+type fakeLoadingLister struct{}
+
+func (fakeLoadingLister) ListAccounts(context.Context,
+	*connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnavailable, errors.New("accounts are not loaded yet"))
+}
+
+func TestAddAccounts_KeepsReasonForFailedList(t *testing.T) {
+	var target doctor.Target
+	(&StatusHandler{AccountLister: fakeLoadingLister{}}).addAccounts(t.Context(), &target)
+	if target.AccountsError != "accounts are not loaded yet" {
+		t.Errorf("got the reason %q", target.AccountsError)
+	}
+}
