@@ -112,6 +112,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 			return err
 		},
 	})
+	p.Account = withApplicationHealth([]*adminv1.Account{p.Account}, applications)[0]
 	p.Attention = attention{rolloutAttention(problems, p.LoadErrors["problems"]),
 		c.applicationSection(applications, name, p.LoadErrors["applications"])}
 	if !p.CanViewApplications && !c.opts.Polling {

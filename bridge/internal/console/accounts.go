@@ -157,22 +157,37 @@ func (c *Console) handleAccounts(req *pageRequest) error {
 			SuccessMessage: c.actionSuccessMessage(req, p.QueryParam("account"))})
 }
 
-// healthFilters returns the state filters that partition the accounts, the most severe first.
+// healthFilters returns the state filters for health, the most severe first. Each account matches one of them. An
+// account that has both an unhealthy application and a problem of its own matches two.
 func healthFilters() []string {
 	return []string{string(accounthealth.Disconnected), string(accounthealth.Degraded), unhealthyApplicationsState,
 		partlyCachedState, string(accounthealth.Paused), string(accounthealth.Frozen), string(accounthealth.Healthy)}
 }
 
-// displayedHealth returns the value of healthFilters that matches an account.
-func displayedHealth(a *adminv1.Account) string {
-	switch {
-	case hasUnhealthyApplications(a):
-		return unhealthyApplicationsState
-	case isPartlyCached(a):
+// ownHealth returns the value of healthFilters for an account's agent and cache, without regard to its applications.
+func ownHealth(a *adminv1.Account) string {
+	if isPartlyCached(a) {
 		return partlyCachedState
 	}
 	return string(accounthealth.ForAccount(a))
 }
+
+// healthStates returns the values of healthFilters that match an account, the most severe first.
+func healthStates(a *adminv1.Account) []string {
+	switch own := ownHealth(a); {
+	case !hasUnhealthyApplications(a):
+		return []string{own}
+	case own == string(accounthealth.Healthy):
+		return []string{unhealthyApplicationsState}
+	case accounthealth.Health(own).NeedsAttention():
+		return []string{own, unhealthyApplicationsState}
+	default:
+		return []string{unhealthyApplicationsState, own}
+	}
+}
+
+// displayedHealth returns the most severe value of healthFilters that matches an account.
+func displayedHealth(a *adminv1.Account) string { return healthStates(a)[0] }
 
 // matchesState reports whether an account matches the state filter. The filter is one of the following:
 //   - "unwell", which matches all accounts that need attention;
@@ -185,7 +200,7 @@ func matchesState(a *adminv1.Account, state string) bool {
 	case state == "unwell":
 		return displayedHealth(a) != string(accounthealth.Healthy)
 	case slices.Contains(healthFilters(), state):
-		return displayedHealth(a) == state
+		return slices.Contains(healthStates(a), state)
 	}
 	return state == "" || a.GetState() == state
 }
@@ -202,10 +217,10 @@ func matchesSearch(a *adminv1.Account, words []string) bool {
 		return true
 	}
 	connection := strings.ToLower(accounthealth.ConnectionStatus(a))
-	fields := slices.Concat([]string{a.GetName(), accountStatus(a).Label, connection, a.GetState(),
+	fields := slices.Concat([]string{a.GetName(), connection, a.GetState(),
 		a.GetAgent(), a.GetServerVersion(), problemSummary(a)}, a.GetBridges(), labelPairs(a.GetLabels()))
-	if a.GetFreeze() != nil {
-		fields = append(fields, string(accounthealth.Frozen)) // A more severe health value can hide Frozen.
+	for _, status := range accountStatuses(a) {
+		fields = append(fields, status.Label)
 	}
 	row := strings.ToLower(strings.Join(fields, "\n"))
 	return !slices.ContainsFunc(words, func(w string) bool {

@@ -172,7 +172,7 @@ func rolloutAttention(problems *adminv1.ListGroupProblemsResponse, loadError str
 			CSSClass: cssClass, Since: r.GetUpdated(),
 			Findings: newFinding(cssClass, cmp.Or(strings.Join(reasons, "; "), "no reason was recorded"), "")}
 		if r.GetUser() != "" {
-			item.Subtitle += " by " + userLabel(r.GetUser())
+			item.Subtitle += " by " + shortUserName(r.GetUser())
 		}
 		s.Items = append(s.Items, item)
 	}

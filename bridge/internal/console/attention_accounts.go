@@ -69,17 +69,17 @@ func foldAccounts(accounts []*adminv1.Account, state string) (items []attentionI
 }
 
 func accountItem(a *adminv1.Account) attentionItem {
-	status := accountStatus(a)
+	status := healthStatus(ownHealth(a)) // Applications have their own section.
 	item := attentionItem{Key: a.GetName(), Title: a.GetName(), URL: pagePath("accounts", a.GetName()),
 		State: status.Label, CSSClass: status.CSSClass, Since: healthChangedAt(a), Findings: accountFindings(a)}
 	item.Findings = item.Findings[:min(len(item.Findings), 2)] // The account's page has the rest.
 	return item
 }
 
-// accountFindings returns why an account is not healthy. Unlike Account.Findings, the result is never empty for such
-// an account.
+// accountFindings returns why an account's agent or cache is not healthy. Unlike Account.Findings, the result is never
+// empty for such an account.
 func accountFindings(a *adminv1.Account) []*adminv1.Finding {
-	health, findings := accounthealth.ForAccount(a), a.GetFindings()
+	health, findings := accounthealth.ForAccount(a), ownFindings(a)
 	isFreeze := func(f *adminv1.Finding) bool { return f.GetCheck() == "frozen" }
 	if freeze := a.GetFreeze(); health == accounthealth.Frozen && !slices.ContainsFunc(findings, isFreeze) {
 		text := "changes are rejected until " + freeze.GetUntil().AsTime().Format("2006-01-02 15:04 UTC") +
@@ -99,7 +99,7 @@ func accountCause(a *adminv1.Account) string {
 	key := a.GetState()
 	if accounthealth.ForAccount(a) == accounthealth.Frozen {
 		key = a.GetFreeze().GetReason() + a.GetFreeze().GetUntil().AsTime().String()
-	} else if findings := a.GetFindings(); len(findings) > 0 {
+	} else if findings := ownFindings(a); len(findings) > 0 {
 		fix, _, _ := strings.Cut(findings[0].GetFix(), `"fairlead `) // A command can contain the account's name.
 		key += findings[0].GetCheck() + fix
 	}
@@ -110,17 +110,28 @@ func accountCause(a *adminv1.Account) string {
 // statusPill is a state's display text and the CSS class that colors it.
 type statusPill struct{ Label, CSSClass string }
 
-// accountStatus returns an account's health for display. A healthy account is not green if it is partly cached or has
-// an unhealthy application.
-func accountStatus(a *adminv1.Account) statusPill {
-	if hasUnhealthyApplications(a) {
-		return statusPill{stateLabel(unhealthyApplicationsState), "bad"}
+// healthStatus returns a value of healthFilters for display.
+func healthStatus(state string) statusPill {
+	switch state {
+	case unhealthyApplicationsState:
+		return statusPill{stateLabel(state), "bad"}
+	case partlyCachedState:
+		return statusPill{stateLabel(state), "fair"}
 	}
-	if isPartlyCached(a) {
-		return statusPill{stateLabel(partlyCachedState), "fair"}
-	}
-	health := accounthealth.ForAccount(a)
+	health := accounthealth.Health(state)
 	return statusPill{health.String(), healthColor(health)}
+}
+
+// accountStatuses returns an account's health for display, the most severe first. No health value hides a freeze.
+func accountStatuses(a *adminv1.Account) (statuses []statusPill) {
+	states := healthStates(a)
+	if frozen := string(accounthealth.Frozen); a.GetFreeze() != nil && !slices.Contains(states, frozen) {
+		states = append(states, frozen)
+	}
+	for _, state := range states {
+		statuses = append(statuses, healthStatus(state))
+	}
+	return statuses
 }
 
 func isPartlyCached(a *adminv1.Account) bool {

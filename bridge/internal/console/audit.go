@@ -54,8 +54,24 @@ func (auditPage) Action(e *adminv1.AuditEntry) string {
 		return "Start sync of"
 	case action == "group.rollback" && strings.Contains(detail, " dryRun=true "):
 		return "Preview rollback of"
+	case action == "group.rollback" && strings.HasPrefix(detail, "noWait=true "):
+		return "Start rollback of"
 	}
 	return auditActionLabel(e.GetAction())
+}
+
+// ResultURL returns the page with the result of a sync or rollback that an entry only started. It returns "" for all
+// other entries.
+func (auditPage) ResultURL(e *adminv1.AuditEntry) string {
+	detail, isStart := strings.CutPrefix(e.GetDetail(), "noWait=true ")
+	if !isStart || isDryRun(e) || e.GetAction() != "group.sync" && e.GetAction() != "group.rollback" {
+		return ""
+	}
+	first, _, _ := strings.Cut(detail, " ")
+	if id, found := strings.CutPrefix(first, "rollout="); found && id != "" {
+		return pagePath("rollouts", id)
+	}
+	return rolloutsURL(e.GetTarget(), "", "")
 }
 
 // IsDenied reports whether the user lacked permission for the action.

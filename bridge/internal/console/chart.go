@@ -46,9 +46,10 @@ func roundUpAxisMax(v float64) float64 {
 	return v
 }
 
-// cacheLagChart plots the delay between a change in a cluster and its write to Clouddriver's cache.
-func cacheLagChart(minutes []*adminv1.Minute) chart {
-	c := chart{ID: "freshness", Title: "Cache lag", ScreenReaderText: "No cache updates in the last hour."}
+// cacheLagChart plots the delay between a change in a cluster and its write to Clouddriver's cache. The bridge keeps
+// these samples in memory, so they cover at most its uptime.
+func cacheLagChart(minutes []*adminv1.Minute, uptime time.Duration) chart {
+	c := chart{ID: "freshness", Title: "Cache lag"}
 	top := 0.0
 	for _, m := range minutes {
 		top = max(top, float64(m.GetP99Ms()))
@@ -56,6 +57,10 @@ func cacheLagChart(minutes []*adminv1.Minute) chart {
 	last, age := latestCacheLag(minutes)
 	if last == nil {
 		c.LatestValue, c.Caption = "–", "No cache updates in the last hour"
+		if uptime < time.Hour {
+			c.Caption = "No data yet since this bridge started"
+		}
+		c.ScreenReaderText = c.Caption + "."
 		return c
 	}
 	top = roundUpAxisMax(top)

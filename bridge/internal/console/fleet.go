@@ -60,20 +60,23 @@ func (f fleetPage) CSSClass() string {
 type healthCount struct {
 	Health, CSSClass string
 	Count            int
+	// BarCount omits the accounts that also have a more severe value, so that the bar shows each account once.
+	BarCount int
 }
 
 // barSegment is one segment of the health bar, which is 1,000 SVG units wide. CSSClass colors the segment.
 type barSegment struct{ CSSClass, X, Width string }
 
 func barSegments(states []healthCount) (list []barSegment) {
+	states = slices.DeleteFunc(slices.Clone(states), func(s healthCount) bool { return s.BarCount == 0 })
 	total, x := 0, 0.0
 	for _, s := range states {
-		total += s.Count
+		total += s.BarCount
 	}
 	for _, s := range states {
 		// Use a minimum width, so that a segment stays visible even if it represents one account out of 5,000.
 		const minWidth = 4
-		width := minWidth + float64((1000-minWidth*len(states))*s.Count)/float64(total)
+		width := minWidth + float64((1000-minWidth*len(states))*s.BarCount)/float64(total)
 		list = append(list, barSegment{s.CSSClass, formatCoord(x), formatCoord(width)})
 		x += width
 	}
@@ -183,7 +186,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		LoadErrors:     failed,
 	}
 	if activity != nil {
-		f.Charts = c.fleetCharts(activity.GetMinutes())
+		f.Charts = c.fleetCharts(activity.GetMinutes(), time.Since(status.GetStarted().AsTime()))
 	}
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }
@@ -192,10 +195,13 @@ func (c *Console) handleFleet(req *pageRequest) error {
 // is green while the health of applications is unknown.
 func countByHealth(all []*adminv1.Account, isApplicationHealthKnown bool) (counts []healthCount) {
 	for _, state := range healthFilters() {
-		count := healthCount{Health: state}
+		count := healthCount{Health: state, CSSClass: healthStatus(state).CSSClass}
 		for _, a := range all {
 			if matchesState(a, state) {
-				count.Count, count.CSSClass = count.Count+1, accountStatus(a).CSSClass
+				count.Count++
+			}
+			if displayedHealth(a) == state {
+				count.BarCount++
 			}
 		}
 		if count.CSSClass == "good" && !isApplicationHealthKnown {

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -106,11 +107,29 @@ func applyGroupInputs(base groupspec.Definition, values map[string]string) (grou
 		if text := values[input.Key]; text != original[input.Key] {
 			reflect.ValueOf(fields[input.Key]).Elem().SetZero()
 			if err := parseGroupInput(input.Key, text, fields[input.Key]); err != nil {
-				return base, &inputError{input.Key, strings.TrimPrefix(err.Error(), "json: ")}
+				return base, &inputError{input.Key, describeInputError(input, err)}
 			}
 		}
 	}
 	return base, nil
+}
+
+// describeInputError replaces the JSON parser's errors, which name tokens and Go types, with the expected format.
+func describeInputError(input groupInput, err error) string {
+	format := "a JSON list, such as " + cmp.Or(input.Placeholder, `[{"size": 1, "soak": "5m"}, {"size": "10%"}]`)
+	if strings.HasPrefix(input.Placeholder, "{") {
+		format = "a JSON object, such as " + input.Placeholder
+	}
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Sprintf("invalid JSON near character %d: must be %s", syntaxErr.Offset, format)
+	}
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if typeErr.Field != "" {
+			return fmt.Sprintf("unexpected %s in %q: must be %s", typeErr.Value, typeErr.Field, format)
+		}
+		return fmt.Sprintf("unexpected %s: must be %s", typeErr.Value, format)
+	}
+	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
 // parseGroupInput stores the text of an input in a field that has its zero value.

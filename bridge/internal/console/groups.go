@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -13,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
@@ -32,8 +31,8 @@ type groupsPage struct {
 	CircuitBreakerReason string
 	// CanCreate is true if the user is allowed to create groups.
 	CanCreate bool
-	// AccountsError explains why it is unknown which members are disconnected.
-	AccountsError string
+	// HealthWarnings explain why the current problems of some members may be unknown.
+	HealthWarnings []string
 }
 
 // groupSummary is the template data that every view of a group needs.
@@ -43,31 +42,21 @@ type groupSummary struct {
 	MemberCount int
 	// Disconnected names the members that no agent serves.
 	Disconnected []string
+	// WithFailingApps names the members that have a failed or degraded application now.
+	WithFailingApps []string
 	// LastRollout has only the members that failed. It is nil if the group has no recent rollout.
 	LastRollout *rolloutSummary
 }
 
-// loadDisconnectedAccounts returns the set of accounts that no agent serves, or a message if it cannot list them.
-func (c *Console) loadDisconnectedAccounts(ctx context.Context) (disconnected map[string]bool, loadError string) {
-	var list *adminv1.ListAccountsResponse
-	failed := loadSections(ctx, map[string]func(context.Context) error{
-		"accounts": loadInto(&list, c.api.ListAccounts, &adminv1.ListAccountsRequest{}),
-	})
-	disconnected = map[string]bool{}
-	for _, a := range list.GetAccounts() {
-		if accounthealth.ForAccount(a) == accounthealth.Disconnected {
-			disconnected[a.GetName()] = true
-		}
-	}
-	return disconnected, loadWarning("the connection status of members", failed["accounts"])
-}
-
-func summarizeGroup(g *adminv1.Group, disconnected map[string]bool) groupSummary {
+func summarizeGroup(g *adminv1.Group, health memberHealth) groupSummary {
 	s := groupSummary{Group: g}
 	for _, wave := range g.GetWaves() {
 		s.MemberCount += len(wave.GetAccounts())
 		for _, name := range wave.GetAccounts() {
-			if disconnected[name] {
+			if health.withFailingApps[name] {
+				s.WithFailingApps = append(s.WithFailingApps, name)
+			}
+			if health.disconnected[name] {
 				s.Disconnected = append(s.Disconnected, name)
 			}
 		}
@@ -94,10 +83,11 @@ func (c *Console) handleGroups(req *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	disconnected, loadError := c.loadDisconnectedAccounts(req.Context())
-	p := groupsPage{CircuitBreakerReason: r.Msg.GetStopped(), CanCreate: canEditGroups(req), AccountsError: loadError}
+	health := c.loadMemberHealth(req.Context())
+	p := groupsPage{CircuitBreakerReason: r.Msg.GetStopped(), CanCreate: canEditGroups(req),
+		HealthWarnings: health.warnings}
 	for _, g := range r.Msg.GetGroups() {
-		p.Groups = append(p.Groups, summarizeGroup(g, disconnected))
+		p.Groups = append(p.Groups, summarizeGroup(g, health))
 	}
 	return c.render(req, http.StatusOK, "groups", page{Title: "Groups", ActiveTab: "groups", Body: p})
 }
@@ -109,15 +99,16 @@ type groupPage struct {
 	CircuitBreakerReason string
 	Settings             groupspec.Definition
 	YAML                 string
-	// Steps has the members of each wave, with their states in the last rollout. Counts counts these states.
+	// Steps has the members of each wave, with their current problems or their states in the last rollout. Counts
+	// counts these states.
 	Steps  []rolloutStep
 	Counts []markCount
 	// History is empty if HistoryError is set. The rest of the page works without the database.
 	History      rolloutTable
 	HistoryError string
 	HistoryURL   string
-	// AccountsError explains why it is unknown which members are disconnected.
-	AccountsError string
+	// HealthWarnings explain why the current problems of some members may be unknown.
+	HealthWarnings []string
 }
 
 func (c *Console) handleGroup(req *pageRequest) error {
@@ -130,8 +121,8 @@ func (c *Console) handleGroup(req *pageRequest) error {
 	if i < 0 {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
-	disconnected, loadError := c.loadDisconnectedAccounts(req.Context())
-	p := groupPage{groupSummary: summarizeGroup(r.Msg.GetGroups()[i], disconnected), AccountsError: loadError,
+	health := c.loadMemberHealth(req.Context())
+	p := groupPage{groupSummary: summarizeGroup(r.Msg.GetGroups()[i], health), HealthWarnings: health.warnings,
 		CircuitBreakerReason: r.Msg.GetStopped(), HistoryURL: rolloutsURL(name, "", "")}
 	if err := p.setDefinition(); err != nil {
 		return fmt.Errorf("cannot read the definition of group %q: %w", name, err)
@@ -144,8 +135,23 @@ func (c *Console) handleGroup(req *pageRequest) error {
 	} else if rollouts := history.Msg.GetRollouts(); len(rollouts) > 0 {
 		p.History.Rows, last = summarizeRollouts(rollouts), rollouts[0]
 	}
-	p.setMembers(last)
+	p.setMembers(last, health)
+	if !c.opts.Polling && !canViewAllMembers(req.user, p.Group) {
+		p.HealthWarnings = append(p.HealthWarnings, "Application health covers only the accounts that you manage.")
+	}
 	return c.render(req, http.StatusOK, "group", page{Title: name, ActiveTab: "groups", Body: p})
+}
+
+// canViewAllMembers reports whether the user may see the applications of every member.
+func canViewAllMembers(user identity.Identity, g *adminv1.Group) bool {
+	for _, wave := range g.GetWaves() {
+		for _, name := range wave.GetAccounts() {
+			if user.Role == identity.RoleAccountManager && !user.Allows(name) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func (p *groupPage) setDefinition() error {
@@ -159,7 +165,7 @@ func (p *groupPage) setDefinition() error {
 }
 
 // setMembers builds a band for each wave. last is the group's newest rollout, or nil.
-func (p *groupPage) setMembers(last *adminv1.Rollout) {
+func (p *groupPage) setMembers(last *adminv1.Rollout, health memberHealth) {
 	absent := stateMark{shapeWaiting, "Not in the last rollout"}
 	if last == nil {
 		absent.Label = "No rollout data"
@@ -170,7 +176,7 @@ func (p *groupPage) setMembers(last *adminv1.Rollout) {
 			Summary: pluralize(len(wave.GetAccounts()), "cluster")}
 		var cells []clusterCell
 		for _, name := range wave.GetAccounts() {
-			marks[name] = cmp.Or(lastMarks[name], absent)
+			marks[name] = health.currentMark(name, cmp.Or(lastMarks[name], absent))
 			cells = append(cells, clusterCell{stateMark: marks[name], Name: name, URL: pagePath("accounts", name)})
 		}
 		step.Cells = newCellList("Clusters in "+strings.ToLower(step.Title), cells)
@@ -187,7 +193,7 @@ func (p *groupPage) setMembers(last *adminv1.Rollout) {
 	}
 }
 
-// DefaultHealthTimeouts describes the health timeouts of a group that does not set them.
+// DefaultHealthTimeouts describes the readiness timeouts of a group that does not set them.
 func (groupPage) DefaultHealthTimeouts() string {
 	spec := groupspec.Default()
 	return fmt.Sprintf("%s (%s in the last wave)", humantime.Format(spec.Settle), humantime.Format(spec.LastWaveSettle))

@@ -75,7 +75,8 @@ func TestGroupPages_ShowDisconnectedMembers(t *testing.T) {
 	viewer := f.logIn(f.createToken("viewer", ""))
 	f.addDisconnectedAccount("not-a-member", time.Hour)
 	viewer.expectGet("/console/groups", http.StatusOK, "!disconnected member")
-	viewer.expectGet("/console/groups/shops", http.StatusOK, "!disconnected member")
+	viewer.expectGet("/console/groups/shops", http.StatusOK, "!disconnected member", "Readiness timeout",
+		"Maximum failures")
 
 	f.addDisconnectedAccount("prod-06", time.Hour)
 	const note = "1 disconnected member: prod-06"
@@ -83,5 +84,5 @@ func TestGroupPages_ShowDisconnectedMembers(t *testing.T) {
 		_, page := viewer.get("/console/groups")
 		return strings.Contains(page, note)
 	})
-	viewer.expectGet("/console/groups/shops", http.StatusOK, note, "members fail the preflight")
+	viewer.expectGet("/console/groups/shops", http.StatusOK, note, "members fail the preflight", "prod-06: Disconnected")
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -134,9 +135,13 @@ func shortUserName(user string) string {
 	return userLabel(user)
 }
 
-// replaceUserLabels replaces "by admin.tokenFile" with "by admin token", as in the phrase "frozen by USER". It leaves
-// other mentions of the admin.tokenFile setting unchanged.
+// subjectPattern matches "by subject SUBJECT (NAME)" in the forms that the identity package records, and captures NAME.
+var subjectPattern = regexp.MustCompile(`\bby subject [^\s"]+(?: of \S+)? \(([^\s()"]+@[^\s()"]+|unverified "[^"]*")\)`)
+
+// replaceUserLabels shortens the users in phrases such as "frozen by USER", as shortUserName does. It leaves other
+// mentions of the admin.tokenFile setting unchanged.
 func replaceUserLabels(text string) string {
+	text = subjectPattern.ReplaceAllString(text, "by $1")
 	return strings.ReplaceAll(text, "by "+adminTokenUser, "by "+userLabel(adminTokenUser))
 }
 
@@ -161,10 +166,10 @@ func healthColor(h accounthealth.Health) string {
 	return "fair"
 }
 
-// healthChangedAt returns when an account entered its current health state. It returns nil for a frozen account,
-// because Account.Since is not the start of the freeze.
+// healthChangedAt returns when an account entered its current health state. It returns nil for a freeze or an unhealthy
+// application, because Account.Since is not the start of either.
 func healthChangedAt(a *adminv1.Account) *timestamppb.Timestamp {
-	if accounthealth.ForAccount(a) == accounthealth.Frozen {
+	if accounthealth.ForAccount(a) == accounthealth.Frozen || displayedHealth(a) == unhealthyApplicationsState {
 		return nil
 	}
 	return a.GetSince()
@@ -172,7 +177,15 @@ func healthChangedAt(a *adminv1.Account) *timestamppb.Timestamp {
 
 // problemSummary returns one line that explains why an account is not healthy.
 func problemSummary(a *adminv1.Account) string {
-	if a.GetProblem() != "" || displayedHealth(a) == string(accounthealth.Healthy) {
+	summary := ownProblemSummary(a)
+	if !hasUnhealthyApplications(a) {
+		return summary
+	}
+	return strings.TrimPrefix(summary+"; "+unhealthyApplicationsText, "; ")
+}
+
+func ownProblemSummary(a *adminv1.Account) string {
+	if a.GetProblem() != "" || ownHealth(a) == string(accounthealth.Healthy) {
 		return a.GetProblem()
 	}
 	if accounthealth.ForAccount(a) == accounthealth.Frozen {

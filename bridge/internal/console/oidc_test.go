@@ -26,6 +26,7 @@ func TestLogin_KeepsOIDCNameAndExplainsRejections(t *testing.T) {
 	if !strings.Contains(html.UnescapeString(page), "subject u1 (ada@example.com)") {
 		t.Errorf("the session has no name:\n%s", page)
 	}
+	client.expectGet("/console/audit", http.StatusOK, "<td>ada@example.com ", ">subject u1 (ada@example.com)<")
 	code, page := f.newClient().post("/console/login",
 		url.Values{"token": {issueToken("u2", map[string]any{"hasgroups": true})}})
 	if code != http.StatusForbidden || !strings.Contains(page, "group overage") {

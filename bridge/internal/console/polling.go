@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"net/http"
 	"slices"
+	"time"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -50,11 +51,11 @@ func (c *Console) applicationSection(list *adminv1.ListApplicationHealthResponse
 }
 
 // fleetCharts returns the charts of the home page.
-func (c *Console) fleetCharts(minutes []*adminv1.Minute) []chart {
+func (c *Console) fleetCharts(minutes []*adminv1.Minute, uptime time.Duration) []chart {
 	if c.opts.Polling {
 		return []chart{operationsChart(minutes)}
 	}
-	return []chart{cacheLagChart(minutes), operationsChart(minutes)}
+	return []chart{cacheLagChart(minutes, uptime), operationsChart(minutes)}
 }
 
 // accountActionsForMode returns the account actions that the cache mode supports, with texts that are true for it.

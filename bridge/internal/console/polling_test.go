@@ -43,6 +43,10 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	b.expectVisible("main", "Polling mode", "Pause", "!Resync", "!Cached kinds", "!View applications")
 	b.inspect("polling-account")
 
+	f.saveGroup(`{"name":"edge","accounts":["edge-*"]}`)
+	f.logIn(f.createToken("account-manager", "edge-1")).expectGet("/console/groups/edge", http.StatusOK, "edge-2",
+		"!pplication health")
+
 	// Real problems still change the color.
 	operator := f.logIn(f.adminToken())
 	operator.expectPost("/console/accounts/prod-eu/pause", "", http.StatusOK, "Polling is paused.")

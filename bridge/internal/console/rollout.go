@@ -143,7 +143,7 @@ func (p *rolloutPage) selectCluster(name string, links rolloutLinks, defaultStep
 		p.UnknownCluster = name
 		return
 	}
-	details := &clusterDetails{Rollout_Member: members[i], Mark: memberMark(p.Rollout, members[i].GetState()),
+	details := &clusterDetails{Rollout_Member: members[i], Mark: memberMark(p.Rollout, members[i]),
 		OperationsURL: operationsURL(p.Rollout, name), CloseURL: links.with("cluster", "", "step", "")}
 	for _, m := range p.GetRollback().GetMembers() {
 		if m.GetAccount() == name {

@@ -140,9 +140,13 @@ func (l rolloutLinks) newReasonList(id string, rows []reasonRow, stepOf func(nam
 
 // memberReasons returns a row for each state and reason that needs attention.
 func memberReasons(r *adminv1.Rollout, members []*adminv1.Rollout_Member) (rows []reasonRow) {
+	marks := map[string]stateMark{}
+	for _, m := range members {
+		marks[m.GetAccount()] = memberMark(r, m)
+	}
 	for _, set := range rolloutview.FoldBySummary(members) {
 		if set.NeedsAttention() {
-			rows = append(rows, reasonRow{stateMark: memberMark(r, set.State), Reason: set.Reason, Names: set.Names})
+			rows = append(rows, reasonRow{stateMark: marks[set.Names[0]], Reason: set.Reason, Names: set.Names})
 		}
 	}
 	return sortReasons(rows)

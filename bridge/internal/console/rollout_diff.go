@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/diff"
@@ -93,10 +94,24 @@ func describeImageChange(message *adminv1.Diff) string {
 		for _, v := range resource.Variants {
 			for _, change := range v.Changes {
 				if strings.HasSuffix(change.Path, ".image") && change.Type == diff.FieldChanged {
-					return change.String()
+					return describeSharedChange(change, resource.Variants)
 				}
 			}
 		}
 	}
 	return ""
+}
+
+// describeSharedChange returns the text of a change, with a hint if some clusters are known not to have it.
+func describeSharedChange(change diff.Change, variants []diff.Variant) string {
+	hasChange := func(v diff.Variant) bool { return slices.Contains(v.Changes, change) }
+	differs := func(v diff.Variant) bool {
+		isComplete := v.Action != diff.Other && v.OmittedChanges == 0
+		return isComplete && !hasChange(v) && (!v.Also || !hasChange(variants[0]))
+	}
+	// The text of a change with an example already has the hint.
+	if change.ExampleAccount == "" && slices.ContainsFunc(variants, differs) {
+		return change.String() + " (varies by cluster)"
+	}
+	return change.String()
 }

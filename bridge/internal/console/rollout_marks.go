@@ -64,9 +64,9 @@ func rolloutMark(r *adminv1.Rollout) stateMark {
 }
 
 // memberMark returns the mark of a member's state. A rollout that has ended no longer waits for its members.
-func memberMark(r *adminv1.Rollout, state string) stateMark {
-	mark := stateMark{shapeWarning, stateLabel(state)}
-	switch phase := rollout.Phase(state); {
+func memberMark(r *adminv1.Rollout, m *adminv1.Rollout_Member) stateMark {
+	mark := stateMark{shapeWarning, stateLabel(m.GetState())}
+	switch phase := rollout.Phase(m.GetState()); {
 	case phase == rollout.Healthy:
 		mark.Shape = shapeHealthy
 	case phase == rollout.Applied:
@@ -83,6 +83,8 @@ func memberMark(r *adminv1.Rollout, state string) stateMark {
 		mark.Label = "Not healthy"
 	case !isInProgress(r):
 		mark.Label = "Outcome unknown"
+	case m.GetDegraded():
+		mark.Label = "Degraded"
 	case phase == rollout.Soaking:
 		mark.Shape = shapeSoaking
 	case phase == rollout.Applying || phase == rollout.Progressing:
@@ -130,7 +132,7 @@ func allMembers(r *adminv1.Rollout) []*adminv1.Rollout_Member {
 func latestMarks(r *adminv1.Rollout) map[string]stateMark {
 	marks := map[string]stateMark{}
 	for _, m := range allMembers(r) {
-		marks[m.GetAccount()] = memberMark(r, m.GetState())
+		marks[m.GetAccount()] = memberMark(r, m)
 	}
 	for _, m := range r.GetRollback().GetMembers() {
 		marks[m.GetAccount()] = rollbackMemberMark(m)

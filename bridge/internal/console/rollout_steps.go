@@ -49,7 +49,7 @@ func preflightStep(r *adminv1.Rollout, links rolloutLinks) rolloutStep {
 	step := rolloutStep{ID: preflightStepID, Title: "Preflight", Shape: shapeHealthy}
 	var others, passed []clusterCell
 	for _, m := range r.GetWithoutWave() {
-		others = append(others, links.cell(step.ID, m.GetAccount(), memberMark(r, m.GetState())))
+		others = append(others, links.cell(step.ID, m.GetAccount(), memberMark(r, m)))
 	}
 	for _, wave := range r.GetWaves() {
 		for _, m := range wave.GetMembers() {
@@ -81,7 +81,7 @@ func waveStep(r *adminv1.Rollout, index int, links rolloutLinks) rolloutStep {
 	var waiting []*adminv1.Rollout_Member
 	marks := map[string]stateMark{}
 	for _, m := range wave.GetMembers() {
-		marks[m.GetAccount()] = memberMark(r, m.GetState())
+		marks[m.GetAccount()] = memberMark(r, m)
 		cells = append(cells, links.cell(step.ID, m.GetAccount(), marks[m.GetAccount()]))
 		if isAwaited(r, m) && m.GetReason() != "" {
 			waiting = append(waiting, m)

@@ -201,6 +201,13 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	b.open("/console/rollouts")
 	b.awaitText("tbody", "Stopped, rollback incomplete", "28 of 48", "Complete")
 	b.saveScreenshots("rollouts")
+
+	// The console only starts a rollback. The CLI waits, so its entry has the result.
+	viewer.expectPage("GET", "/console/audit?type=group.rollback", http.StatusOK, "Start rollback of", ">Started<",
+		`href="`+path+`"`, "!Roll back rollout of")
+	f.callAdmin("RollBackRollout", map[string]any{"group": "shops", "allowPartial": true})
+	viewer.expectPage("GET", "/console/audit?type=group.rollback&failed=1", http.StatusOK, "Roll back rollout of",
+		"rollback incomplete: 27 of 28")
 }
 
 // fakeLargeRollout returns a rollout of 1,000 clusters whose third wave is in progress.

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -20,4 +21,21 @@ func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
 	if !strings.Contains(text, "prod: Progressing") || !strings.Contains(text, "late: Skipped") {
 		t.Errorf("want a progressing and a skipped member in\n%s", text)
 	}
+}
+
+func TestRolloutPage_WarnsAboutDegradedMemberAndNamesUser(t *testing.T) {
+	f := newShopsFixture(t)
+	f.addShopsRollout("live", "web", "running", 0)
+	const user = "subject Cg5v (op@example.com)"
+	f.db.Exec(t, `UPDATE fairlead_group_change SET seen = seen + 3600000, user = ?, plan = ?`, user,
+		`{"rollout":{"started":1,"outcome":"running","members":[
+ {"name":"prod-01","wave":1,"phase":"progressing","reason":"crash loop","degraded":true},
+ {"name":"prod-02","wave":1,"phase":"progressing","reason":"0 of 1 pods are ready"}]}}`)
+	r := f.logIn(f.adminToken())
+	r.expectGet("/console/rollouts/live", http.StatusOK, "prod-01: Degraded", "prod-02: Progressing", "ro-warn",
+		"<b>Degraded</b>")
+	for _, path := range []string{"rollouts", "rollouts/live", "groups/shops"} {
+		r.expectGet("/console/"+path, http.StatusOK, ">op@example.com<", `title="`+user+`"`, "!>"+user)
+	}
+	r.expectGet("/console/", http.StatusOK, "No data yet", "!No cache updates in the last hour")
 }

@@ -152,6 +152,8 @@ type loginPage struct {
 	// ErrorMessage explains why a token was rejected, and SSOError why single sign-on failed.
 	ErrorMessage, SSOError string
 	SSO                    *ssoLink
+	// WasFormRejected is true if the user submitted a form without a valid session.
+	WasFormRejected bool
 }
 
 // writeRedirectPage navigates to a page of the console. After an HTTP redirect, the browser would still treat a
@@ -175,10 +177,24 @@ func (c *Console) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	location := PathPrefix + "login"
-	if r.Method == http.MethodGet && r.URL.Path != PathPrefix {
+	if r.Method == http.MethodPost {
+		location += "?expired=1&to=" + url.QueryEscape(formPageURL(r))
+	} else if r.Method == http.MethodGet && r.URL.Path != PathPrefix {
 		location += "?to=" + url.QueryEscape(r.URL.RequestURI())
 	}
 	http.Redirect(w, r, location, http.StatusSeeOther)
+}
+
+// formPageURL returns the address of the page that has the submitted form. All forms but one are submitted to the path
+// of their page. The referrer adds the page's query, which fills in some forms.
+func formPageURL(r *http.Request) string {
+	if r.URL.Path == pagePath("join", "kubeconfig", "store") {
+		return pagePath("join", "kubeconfig")
+	}
+	if referrer, err := url.Parse(r.Referer()); err == nil && referrer.Path == r.URL.Path && r.URL.RawQuery == "" {
+		return referrer.RequestURI()
+	}
+	return r.URL.RequestURI()
 }
 
 // safeRedirectURL returns target if it is a page of the console, and the home page otherwise.
@@ -197,7 +213,8 @@ func safeRedirectURL(target string) string {
 }
 
 func (c *Console) handleLoginForm(w http.ResponseWriter, r *http.Request) {
-	c.renderLoginForm(w, r, http.StatusOK, loginPage{RedirectURL: safeRedirectURL(r.URL.Query().Get("to"))})
+	c.renderLoginForm(w, r, http.StatusOK, loginPage{RedirectURL: safeRedirectURL(r.URL.Query().Get("to")),
+		WasFormRejected: r.URL.Query().Has("expired")})
 }
 
 func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status int, form loginPage) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -187,5 +189,34 @@ func TestRoot_RedirectsOnlyBrowsers(t *testing.T) {
 		if !strings.Contains(policy, want) {
 			t.Errorf("%s is not in %s", want, policy)
 		}
+	}
+}
+
+func TestForm_ExplainsExpiredSessionAndReturnsAfterLogin(t *testing.T) {
+	f := newShopsFixture(t)
+	const notice = "nothing was changed"
+	f.newClient().expectGet("/console/freezes/new", http.StatusOK, "!"+notice)
+	for path, want := range map[string]string{
+		"accounts/prod-01/pause": "accounts/prod-01/pause", "freezes/lift?pattern=a": "freezes/lift?pattern=a",
+		"join/kubeconfig/store": "join/kubeconfig",
+	} {
+		f.newClient().expectPost("/console/"+path, "", http.StatusOK, notice, `name="to" value="/console/`+want+`"`)
+	}
+
+	b := f.startBrowser(f.adminToken())
+	const form = "/console/freezes/new?account=prod-01"
+	b.open(form)
+	b.fillIn("reason", "sale")
+	if _, err := chromedp.Run(b, chromedp.Evaluate[bool](`fetch("/console/logout", {method: "POST"}).then(r => r.ok)`,
+		chromedp.EvalAwaitPromise)); err != nil {
+		t.Fatal(err)
+	}
+	b.clickAndLoad("main form button")
+	b.expectVisible("main", "session has expired", notice)
+	b.inspect("login-expired")
+	b.fillIn("token", f.adminToken())
+	b.clickAndLoad(".login button")
+	if got := evaluate[string](b, "location.pathname + location.search"); got != form {
+		t.Errorf("the login opened %s, want %s", got, form)
 	}
 }

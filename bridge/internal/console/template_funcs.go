@@ -22,7 +22,6 @@ var templateFuncs = template.FuncMap{
 	"at":      func(t any) template.HTML { return formatTime(t, "at") },
 	"prose":   formatMessageHTML,
 	"tone":    outcomeColor,
-	"health":  accounthealth.ForAccount,
 	"failing": accounthealth.FailingKinds,
 	"count":   pluralize,
 	"number":  formatNumber,
@@ -48,7 +47,7 @@ var templateFuncs = template.FuncMap{
 	"problem":     problemSummary,
 	"shortName":   shortUserName,
 	"source":      sourceLabel,
-	"status":      accountStatus,
+	"statuses":    accountStatuses,
 	"verb":        verbLabel,
 	"user":        userLabel,
 

@@ -43,6 +43,8 @@ type Assessment struct {
 	// OverridesClouddriver is true if State comes from fail-after or a custom resource rule, and therefore overrides
 	// Clouddriver's status. It is always false for a healthy resource.
 	OverridesClouddriver bool
+	// IsDegraded is true if a workload has a cause that is not transient, such as a crash loop.
+	IsDegraded bool
 	// TimeUntilFailure is the time until fail-after expires for a current cause. It is 0 if there is no such cause.
 	TimeUntilFailure time.Duration
 	// LogLines are the last log lines of a failing container. They must not be stored or logged.

@@ -39,8 +39,10 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 		return a
 	}
 
+	oldest := oldestPersistentCause(causes)
+	a.IsDegraded = oldest != nil
 	var prefix, suffix string
-	switch oldest := oldestPersistentCause(causes); {
+	switch {
 	case a.State == health.Failed:
 		prefix = a.Reason + "; "
 	case limit <= 0 || oldest == nil:

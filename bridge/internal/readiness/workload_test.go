@@ -72,6 +72,9 @@ func TestAssess_FailsWhenACauseReachesTheLimit(t *testing.T) {
 			got.OverridesClouddriver != (c.want == health.Failed) {
 			t.Errorf("%s: got %+v, want %+v", name, got, c)
 		}
+		if want := name != "transient cause"; got.IsDegraded != want {
+			t.Errorf("%s: IsDegraded is %t, want %t", name, got.IsDegraded, want)
+		}
 		if want := strings.TrimPrefix(c.reason, `pod "web-1" and 2 more, `); got.Summary != want {
 			t.Errorf("%s: got summary %q, want %q", name, got.Summary, want)
 		}

@@ -152,6 +152,9 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 	case *adminv1.RollBackRolloutRequest:
 		c := group("group.rollback", m.GetGroup())
 		c.Detail = fmt.Sprintf("rollout=%s dryRun=%t allowPartial=%t", m.GetId(), m.GetDryRun(), m.GetAllowPartial())
+		if m.GetNoWait() { // The outcome is then that of the start, not of the rollback.
+			c.Detail = "noWait=true " + c.Detail
+		}
 		return c
 	case *adminv1.ReleaseGroupsRequest:
 		return &AccessDecision{Action: "group.release", Allowed: caller.IsOperator(),
@@ -263,6 +266,9 @@ func (i authzInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if put, ok := response.(*connect.Response[adminv1.PutDynamicAccountsResponse]); ok && err == nil {
 			outcome = joinResultErrors(put.Msg.GetResults())
 		}
+		if result, ok := response.(*connect.Response[adminv1.RollBackRolloutResponse]); ok && err == nil {
+			outcome = incompleteRollbackError(r.Any(), result.Msg.GetRollout().GetRollback())
+		}
 		i.audit.Record(ctx, c, outcome)
 		return response, err
 	}
@@ -284,6 +290,15 @@ func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc
 		}
 		return next(ctx, conn)
 	}
+}
+
+// incompleteRollbackError returns an error if request waited for a rollback that did not restore everything.
+func incompleteRollbackError(request any, report *adminv1.Rollback) error {
+	m, _ := request.(*adminv1.RollBackRolloutRequest)
+	if m.GetDryRun() || m.GetNoWait() || report.GetState() != "incomplete" {
+		return nil
+	}
+	return errors.New(report.GetSummary())
 }
 
 // joinResultErrors returns an error that lists the accounts that were not stored, or nil if all were stored.

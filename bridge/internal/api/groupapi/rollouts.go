@@ -70,7 +70,7 @@ func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 	}
 	for _, m := range s.Members {
 		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed,
-			Summary: m.Summary}
+			Summary: m.Summary, Degraded: m.IsDegraded}
 		if m.Wave == 0 {
 			message.WithoutWave = append(message.WithoutWave, member)
 			continue

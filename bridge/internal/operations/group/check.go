@@ -253,6 +253,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		status.Reason = redact.Text(step.Op, status.Reason) // Redact first, because truncation can split a value.
 	}
 	problem := healthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
+	problem.IsDegraded = status.IsDegraded
 	switch status.State {
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&

@@ -157,6 +157,7 @@ func TestRollout_FailsMembersAfterTheirLimit(t *testing.T) {
 		if elapsed := time.Since(start).Truncate(time.Second); elapsed != policy.FailAfter {
 			t.Errorf("the rollout failed after %s", elapsed)
 		}
+		expectText(t, w.journalText(), `"degraded":true`)
 		if text := problem + s.log() + w.journalText(); strings.Contains(text, crashLog) {
 			t.Errorf("a log line was reported or stored: %s", text)
 		}

@@ -46,6 +46,8 @@ type Problem struct {
 	// Detail is Reason with the cluster's message, shown only to the caller who supplied the manifests. It is never
 	// stored, because redaction cannot recognize every Secret value in that message.
 	Detail string `json:"-"`
+	// IsDegraded is true if waiting is unlikely to resolve the problem. It affects only how the member is displayed.
+	IsDegraded bool `json:"degraded,omitempty"`
 }
 
 // WithPrefix returns the problem with a prefix for each text that is not empty.

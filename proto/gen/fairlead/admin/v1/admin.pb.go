@@ -11170,7 +11170,9 @@ type Rollout_Member struct {
 	// The member has, or may have, at least a part of the change.
 	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
 	// The reason without the parts that are specific to this member, such as pod names. Empty if there are none.
-	Summary       string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	// The reason is a problem that waiting is unlikely to resolve, such as a crash loop.
+	Degraded      bool `protobuf:"varint,6,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11238,6 +11240,13 @@ func (x *Rollout_Member) GetSummary() string {
 		return x.Summary
 	}
 	return ""
+}
+
+func (x *Rollout_Member) GetDegraded() bool {
+	if x != nil {
+		return x.Degraded
+	}
+	return false
 }
 
 type Diff_Resource struct {
@@ -12648,7 +12657,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\tbefore_id\x18\x06 \x01(\tR\bbeforeId\"i\n" +
 	"\x14ListRolloutsResponse\x126\n" +
 	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\x12\x19\n" +
-	"\bhas_more\x18\x02 \x01(\bR\ahasMore\"\xe7\a\n" +
+	"\bhas_more\x18\x02 \x01(\bR\ahasMore\"\x83\b\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -12676,13 +12685,14 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12 \n" +
 	"\fsoak_left_ms\x18\x03 \x01(\rR\n" +
 	"soakLeftMs\x12%\n" +
-	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1a\x84\x01\n" +
+	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1a\xa0\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12\x18\n" +
-	"\asummary\x18\x05 \x01(\tR\asummary\"\x89\a\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\x12\x1a\n" +
+	"\bdegraded\x18\x06 \x01(\bR\bdegraded\"\x89\a\n" +
 	"\x04Diff\x12#\n" +
 	"\raccount_count\x18\x01 \x01(\rR\faccountCount\x12>\n" +
 	"\tresources\x18\x02 \x03(\v2 .fairlead.admin.v1.Diff.ResourceR\tresources\x12+\n" +
