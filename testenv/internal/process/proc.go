@@ -16,6 +16,7 @@ import (
 type procStat struct {
 	state      byte
 	parent     string
+	threads    string
 	startTicks uint64   // clock ticks since boot
 	cpuTicks   []string // of the process and of its children that have exited
 }
@@ -28,12 +29,12 @@ func readStat(pid int) (procStat, error) {
 	// The second field is the program name in parentheses, and may itself contain spaces and parentheses.
 	end := bytes.LastIndexByte(content, ')')
 	fields := strings.Fields(string(content[end+1:]))
-	const state, parent, started = 0, 1, 19 // fields 3, 4 and 22 of proc(5)
+	const state, parent, threads, started = 0, 1, 17, 19 // fields 3, 4, 20 and 22 of proc(5)
 	if end < 0 || len(fields) <= started {
 		return procStat{}, errors.New("unreadable /proc/PID/stat")
 	}
 	ticks, err := strconv.ParseUint(fields[started], 10, 64)
-	return procStat{state: fields[state][0], parent: fields[parent], startTicks: ticks,
+	return procStat{state: fields[state][0], parent: fields[parent], threads: fields[threads], startTicks: ticks,
 		cpuTicks: fields[11:15]}, err
 }
 
@@ -79,13 +80,21 @@ func (p *Process) Alive() bool {
 		return false
 	}
 	if s.state == 'Z' || s.state == 'X' {
-		// The process is a zombie. Reap it if it is our child. If only its main thread has exited, it cannot be reaped
-		// yet and still counts as alive.
+		// The main thread has exited. Any other thread keeps the process's files and sockets open. Wait4 cannot detect
+		// such a thread if another program started the process.
+		if s.threads != "0" && s.threads != "1" {
+			return true
+		}
+		// Reap the process if it is our child.
 		reaped, err := syscall.Wait4(p.PID, nil, syscall.WNOHANG, nil)
 		return err == nil && reaped == 0
 	}
 	// Start times have a resolution of 10 ms. The mark distinguishes processes that started within the same tick.
 	marked, err := hasMark(p.PID, p.mark)
+	if err == nil && !marked {
+		// A process that exits during the read truncates its environment, before it closes its sockets.
+		marked, err = hasMark(p.PID, p.mark)
+	}
 	return marked || err != nil
 }
 
