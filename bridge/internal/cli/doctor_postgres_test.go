@@ -27,7 +27,7 @@ func TestDoctor_DiagnosesPostgres(t *testing.T) {
 		{"wrong password", withURL(func(u *url.URL) { u.User = url.UserPassword(u.User.Username(), "hunter2") }),
 			"database-reachable", "denied access", "compare the user"},
 		{"unknown database", withURL(func(u *url.URL) { u.Path = "/absent" }),
-			"database-reachable", "does not exist", "set the database name"},
+			"database-reachable", "does not exist", "correct the database name"},
 		{"no TLS", withURL(func(u *url.URL) { u.RawQuery = "sslmode=require" }),
 			"database-reachable", "does not support TLS", "enable TLS"},
 		{"unknown schema", withURL(func(u *url.URL) { u.RawQuery = "currentSchema=absent" }),

@@ -38,8 +38,9 @@ func (d Database) parse() (*dsn.Connection, error) {
 	connection, err := dsn.Parse(d.DSN, dsn.Settings{User: d.User, HasCA: d.CAFile != ""})
 	switch {
 	case errors.Is(err, dsn.ErrNoUser):
-		return nil, fmt.Errorf("database.dsn: %w; set database.user to Clouddriver's sql.migration.user, and put its "+
-			"password in database.passwordFile, or use the format USER@tcp(HOST:3306)/DATABASE", err)
+		return nil, fmt.Errorf("database.dsn: %w; set database.user, and put the user's password in "+
+			"database.passwordFile; in SQL mode, use Clouddriver's sql.migration.user on MySQL, or the user of its "+
+			"default connection pool on PostgreSQL", err)
 	case errors.Is(err, dsn.ErrCAConflict):
 		return nil, fmt.Errorf("database.caFile: %w in database.dsn; remove the tls parameter", err)
 	case err != nil:

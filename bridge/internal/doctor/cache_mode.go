@@ -78,8 +78,8 @@ func checkCacheMode(_ context.Context, env *checkInput) []Finding {
 	const upgradeFix = "install the plugin version that matches the bridge, and restart Clouddriver"
 	switch cache := env.reportedCache(); {
 	case !env.isPolling() && cache != "" && cache != "sql":
-		return errorFinding(fmt.Sprintf(`cache.mode is "sql", but Clouddriver uses the %q cache, so Spinnaker shows no `+
-			"resources of agent accounts", cache), selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
+		return errorFinding(fmt.Sprintf(`cache.mode is "sql", but Clouddriver uses the %q cache, so Spinnaker's views `+
+			"of agent accounts are not updated", cache), selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
 	case !env.isPolling() || cache != "":
 		return nil
 	case env.Plugin.SelfCheck == nil:

@@ -127,8 +127,7 @@ func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 	if env.isPolling() {
 		denied = slices.DeleteFunc(slices.Clone(denied),
 			func(p string) bool { return strings.Contains(p, " on cats_v1_") })
-		postgresFix = "as a database administrator, run GRANT USAGE, CREATE ON SCHEMA <schema> TO <user>, and make the " +
-			"user the owner of any fairlead_* tables"
+		postgresFix = store.PostgresSchemaPrivilegeFix
 	}
 	if len(denied) == 0 {
 		return nil
@@ -206,7 +205,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	case isUntrustedCertificate(err):
 		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
 			trustDatabaseFix)
-	case store.IsAccessDenied(err):
+	case store.IsAccessDenied(err) && !store.IsDatabaseDenied(err):
 		fix := "compare " + describeCredentialSettings(env) + " with Clouddriver's"
 		if env.isPolling() {
 			fix = "correct " + describeCredentialSettings(env)

@@ -79,3 +79,14 @@ func TestDatabaseReachable_NamesCredentialSettingsInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestDatabaseReachable_AdviceFitsPollingMode(t *testing.T) {
+	for number, want := range map[uint16]string{1044: "GRANT", 1049: "create the database", 1105: "server's log"} {
+		findings := checkDatabaseReachable(t.Context(), &checkInput{
+			Target: &Target{CacheMode: config.CacheModePolling}, dbErr: &mysql.MySQLError{Number: number}})
+		if len(findings) != 1 || !strings.Contains(findings[0].Fix, want) ||
+			strings.Contains(findings[0].Fix, "Clouddriver") && !strings.Contains(findings[0].Fix, "in SQL mode") {
+			t.Errorf("error %d: want %q in %+v", number, want, findings)
+		}
+	}
+}

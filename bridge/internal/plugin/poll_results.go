@@ -70,9 +70,22 @@ func (p *pollResults) record(account string, op *linkv1.Operation, outcome *link
 		delete(p.failures, account)
 	// Clouddriver lists the CRDs of every account, although an account that is limited to namespaces cannot.
 	case code != 0 && list != "/customResourceDefinition":
-		reason := truncate.Text(strings.Join(strings.Fields(stderr), " "), maxPollReasonRunes)
+		reason := truncate.Text(joinDistinctLines(stderr), maxPollReasonRunes)
 		p.failures[account] = pollFailure{list: list, reason: reason, denied: result == "denied", at: time.Now()}
 	}
+}
+
+// joinDistinctLines returns text on one line, without repeated lines. A failed list has a line for each kind.
+func joinDistinctLines(text string) string {
+	var distinct []string
+	seen := map[string]bool{"": true}
+	for line := range strings.Lines(text) {
+		if line = strings.Join(strings.Fields(line), " "); !seen[line] {
+			seen[line] = true
+			distinct = append(distinct, line)
+		}
+	}
+	return strings.Join(distinct, " ")
 }
 
 // isFailing reports whether an account has a poll that failed for a reason other than a denial.
@@ -105,6 +118,10 @@ func (s *Server) PollProblem() string {
 	if len(p.failures) > 1 {
 		subject = fmt.Sprintf("%d accounts, including %s", len(p.failures), first)
 	}
-	return fmt.Sprintf("Spinnaker's views are outdated or incomplete because polls fail for %s: %s", subject,
-		p.failures[first].reason)
+	reason := p.failures[first].reason
+	if p.failures[first].denied {
+		reason += "; grant the agent the list permission, or add the kind to the account's omitKinds or the " +
+			"namespace to its omitNamespaces"
+	}
+	return fmt.Sprintf("Spinnaker's views are outdated or incomplete because polls fail for %s: %s", subject, reason)
 }

@@ -179,3 +179,16 @@ func TestPoll_FailingAccountDoesNotDelayOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestPollProblem_ShowsEachLineOnceWithTheFix(t *testing.T) {
+	denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden",
+		Message: "pods is forbidden: no access"}
+	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+		error) {
+		return doneOutcome(denied, denied, denied), nil
+	})
+	_, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard)
+	if got := s.PollProblem(); strings.Count(got, "no access") != 1 || !strings.Contains(got, "omitKinds") {
+		t.Errorf("the problem is %q", got)
+	}
+}

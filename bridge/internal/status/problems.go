@@ -47,8 +47,8 @@ func (m *Monitor) cacheProblem() string {
 	case m.opts.Config.Cache.IsPolling():
 		return m.opts.PollProblem()
 	case cache != "" && cache != "sql":
-		return `Spinnaker shows no resources of agent accounts, because cache.mode is "sql" and Clouddriver does not use ` +
-			`its SQL cache; set cache.mode to "polling", for example with "fairlead install --cache-mode polling"`
+		return `Spinnaker's views of agent accounts are not updated, because cache.mode is "sql" and Clouddriver does ` +
+			`not use its SQL cache; set cache.mode to "polling", for example with "fairlead install --cache-mode polling"`
 	case m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
 		time.Since(m.opts.StartedAt) > templateTablesGracePeriod:
 		return "nothing can be cached because Clouddriver has not created its cats_v1 template tables; " +

@@ -316,10 +316,11 @@ func (s *Store) EnsureTables(ctx context.Context, names ...string) error {
 		// Check first, so that a database user without the CREATE privilege can write to existing tables.
 		_, err := s.db.ExecContext(ctx, "SELECT 1 FROM "+quoteIdentifier(name)+" LIMIT 0")
 		if IsNoTable(err) {
-			if err = s.checkTemplates(ctx); err != nil {
-				return fmt.Errorf("cannot create table %s: %w", name, err)
+			if err = s.checkTemplates(ctx); err == nil {
+				err = s.createTable(ctx, name, template)
+			} else if IsNoTable(err) {
+				err = fmt.Errorf("%w; %s", err, redisCacheFix)
 			}
-			err = s.createTable(ctx, name, template)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create table %s: %w", name, err)

@@ -57,11 +57,16 @@ func SplitFix(err error) (problem, fix string, ok bool) {
 	return e.problem.Error(), e.fix, true
 }
 
+const unknownDatabaseFix = "correct the database name in database.dsn, or create the database; in SQL mode, it must " +
+	"be Clouddriver's database"
+
+// IsDatabaseDenied reports whether MySQL accepted the user's password, but denied access to the database. The server
+// does not reveal whether that database exists.
+func IsDatabaseDenied(err error) bool { return errorNumber(err) == errDatabaseAccessDenied }
+
 // SuggestFix returns advice for an error with which the server responded to a new connection.
 func SuggestFix(err error) string {
 	switch {
-	case hasState(err, stateUnknownDatabase):
-		return "set the database name in database.dsn to the one in Clouddriver's jdbcUrl"
 	case hasState(err, stateTooManyConnections):
 		return "raise max_connections or the user's connection limit on the server, or lower database.maxConnections"
 	case isPostgresWithoutPrimary(err):
@@ -72,7 +77,10 @@ func SuggestFix(err error) string {
 		return "correct or remove the parameter in database.dsn; a parameter that is not a known driver or JDBC " +
 			"option is sent to the server as a system variable"
 	case errUnknownDatabase:
-		return "set the database name in database.dsn to the one in Clouddriver's jdbcUrl"
+		return unknownDatabaseFix
+	case errDatabaseAccessDenied:
+		return "check the database name in database.dsn; then, as a database administrator, run " +
+			"GRANT ALL ON <database>.* TO <user>"
 	case errInsecureTransport:
 		return "set database.caFile to the database's CA bundle, which enables TLS"
 	case errTooManyConnections, errTooManyUserConnections:
@@ -82,6 +90,6 @@ func SuggestFix(err error) string {
 	case errHostBlocked:
 		return "flush the server's host cache, and check that no probe opens connections without logging in"
 	}
-	return "check that database.dsn has the address and the kind of Clouddriver's database, " +
+	return "check that database.dsn has the right address and database type (MySQL or PostgreSQL), " +
 		"and look for the cause in the server's log"
 }

@@ -173,11 +173,14 @@ const (
 	newestTemplateIndexName = "application_idx"
 )
 
+// redisCacheFix is the advice for templates that will never exist.
+const redisCacheFix = "if Clouddriver keeps its cache in Redis, set cache.mode to polling"
+
 // WaitForTemplates waits until Clouddriver has created and fully migrated the templates of its cache tables.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
 	return s.retryUntilReady(ctx,
 		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts; if it has started, set "+
-			"database.dsn to its jdbcUrl)",
+			"database.dsn to its jdbcUrl; "+redisCacheFix+")",
 		s.checkTemplates)
 }
 

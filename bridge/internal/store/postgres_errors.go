@@ -2,6 +2,8 @@ package store
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -70,17 +72,54 @@ func hasConnectMessage(err error, message string) bool {
 	return ok && strings.Contains(e.Error(), message)
 }
 
-// PostgresPrivilegeFix is the advice for a PostgreSQL user that lacks privileges.
+// PostgresSchemaPrivilegeFix is the advice for a PostgreSQL user that lacks privileges on Fairlead's own tables.
+const PostgresSchemaPrivilegeFix = "as a database administrator, run GRANT USAGE, CREATE ON SCHEMA <schema> TO " +
+	"<user>, and make the user the owner of any fairlead_* tables"
+
+// PostgresPrivilegeFix is the advice for a PostgreSQL user that lacks privileges in SQL mode.
 const PostgresPrivilegeFix = "set database.user to Clouddriver's sql.connectionPools.default.user, or run " +
 	"GRANT <Clouddriver's user> TO <the bridge's user>; Clouddriver's user needs USAGE and CREATE on the schema"
 
 // withPostgresFix adds the fix to an error that only an administrator can resolve.
 func withPostgresFix(err error) error {
+	if _, hasFix := errors.AsType[settingError](err); hasFix {
+		return err
+	}
 	switch sqlState(err) {
 	case stateReadOnly:
 		return settingError{err, "the server is read-only, so set database.dsn to the writer endpoint"}
 	case stateInsufficientPrivilege:
-		return settingError{err, PostgresPrivilegeFix}
+		return settingError{err, "in polling mode, " + PostgresSchemaPrivilegeFix + "; in SQL mode, " +
+			PostgresPrivilegeFix}
 	}
 	return err
+}
+
+// explainPostgresConnectError adds the fix to an error with which the server rejected a connection.
+func explainPostgresConnectError(err error, cfg *pgconn.Config) error {
+	isTLSOptional := slices.ContainsFunc(cfg.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	if isTLSOptional && sqlState(err) != "" {
+		err = optionalTLSError{err}
+	}
+	switch {
+	case hasState(err, stateProtocolViolation) && strings.Contains(err.Error(), "search_path"):
+		return settingError{fmt.Errorf("the connection pooler does not accept a schema: %w", err), poolerSchemaFix}
+	case hasState(err, stateInsufficientPrivilege):
+		return settingError{err, "as a database administrator, run GRANT CONNECT ON DATABASE <database> TO <user>"}
+	case hasState(err, stateUnknownDatabase):
+		return settingError{err, unknownDatabaseFix}
+	}
+	return err
+}
+
+// optionalTLSError omits from a connection error that the server has no TLS, which is not the cause if TLS is optional.
+type optionalTLSError struct{ error }
+
+func (e optionalTLSError) Unwrap() error { return e.error }
+
+func (e optionalTLSError) Error() string {
+	// The driver prints one indented line for each attempt.
+	return strings.Join(slices.DeleteFunc(strings.Split(e.error.Error(), "\n\t"), func(attempt string) bool {
+		return strings.HasSuffix(attempt, "server refused TLS connection")
+	}), " ")
 }

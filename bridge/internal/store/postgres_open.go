@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -57,10 +56,7 @@ func (c postgresConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 	opened, err := stdlib.GetConnector(*cfg).Connect(ctx)
 	if err != nil {
-		if sqlState(err) == stateProtocolViolation && strings.Contains(err.Error(), "search_path") {
-			err = settingError{fmt.Errorf("the connection pooler does not accept a schema: %w", err), poolerSchemaFix}
-		}
-		return nil, err
+		return nil, explainPostgresConnectError(err, &cfg.Config)
 	}
 	conn := opened.(*stdlib.Conn)
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
@@ -145,12 +141,13 @@ func checkPostgresServer(ctx context.Context, conn *pgx.Conn, searchPath string)
 	switch {
 	case encoding != "UTF8":
 		return permanentError{settingError{fmt.Errorf("the database has the encoding %s", encoding),
-			"create Clouddriver's database with ENCODING 'UTF8'"}}
+			"create the database with ENCODING 'UTF8'"}}
 	case searchPath != "" && actualPath != searchPath:
 		return settingError{fmt.Errorf("the connection pooler ignores the schema %q", searchPath), poolerSchemaFix}
 	case !hasSchema:
 		return settingError{fmt.Errorf("the schema %s does not exist, or the user may not use it", actualPath),
-			"set currentSchema in database.dsn as in Clouddriver's jdbcUrl, and grant the user USAGE on that schema"}
+			"set currentSchema in database.dsn to an existing schema (in SQL mode, Clouddriver's) or create the schema, " +
+				"and grant the user USAGE on it"}
 	}
 	return nil
 }

@@ -198,7 +198,13 @@ func testCompression(t *testing.T, d *storetest.DB) {
 
 func testPostgresPrivileges(t *testing.T, d *storetest.DB) {
 	s := openConfigured(t, d.NewPostgresUser(t, "stranger"), "")
-	expectError(t, s.Migrate(t.Context()), "permission denied", store.PostgresPrivilegeFix)
+	expectError(t, s.Migrate(t.Context()), "permission denied", "GRANT USAGE, CREATE ON SCHEMA")
+	d.Exec(t, "REVOKE CONNECT ON DATABASE "+d.Name+" FROM PUBLIC")
+	err := s.Migrate(t.Context())
+	if _, fix, _ := store.SplitFix(err); !strings.Contains(fix, "GRANT CONNECT") {
+		t.Errorf("without CONNECT: %v", err)
+	}
+	d.Exec(t, "GRANT CONNECT ON DATABASE "+d.Name+" TO PUBLIC")
 	owner := d.RestrictedDSN(t)
 	must.NoError(t, openConfigured(t, owner, "").Migrate(t.Context()))
 	must.NoError(t, writeRows(t, openConfigured(t, owner, ""), "x"))
@@ -235,6 +241,8 @@ func testPostgresTemplates(t *testing.T, d *storetest.DB) {
 	if err := d.Open(t).EnsureTables(t.Context(), "cats_v1_pod"); !errors.Is(err, store.ErrNoTable) {
 		t.Errorf("got %v, want ErrNoTable", err)
 	}
+	d.Exec(t, "DROP TABLE cats_v1_rel_template")
+	expectError(t, d.Open(t).EnsureTables(t.Context(), "cats_v1_pod"), "cache.mode to polling")
 }
 
 // testEvictionNeverDeadlocks simulates an eviction that locks the last row of a write, and then all others.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
 )
 
 // PendingMigrations returns the migrations that this binary would run, in order. If the database's schema is newer than
@@ -34,6 +36,38 @@ func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer in
 		}
 	}
 	return files, 0, nil
+}
+
+// MigrationBlocker returns why migrations would fail and how to fix that, or empty strings. It writes nothing, so the
+// only privilege that it can check on MySQL is CREATE.
+func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err error) {
+	var readOnly, innodbReadOnly string
+	if err := s.db.QueryRowContext(ctx, s.pick("SELECT @@global.read_only, @@innodb_read_only",
+		"SELECT current_setting('transaction_read_only'), 'off'")).Scan(&readOnly, &innodbReadOnly); err != nil {
+		return "", "", err
+	}
+	if isVariableEnabled(readOnly) || isVariableEnabled(innodbReadOnly) {
+		return "the database is read-only", "set database.dsn to the writer endpoint", nil
+	}
+	const denied = "the database user is missing privileges: "
+	if s.isPostgres() {
+		missing, err := s.missingPrivileges(ctx)
+		missing = slices.DeleteFunc(missing, func(p string) bool { return strings.Contains(p, " on cats_v1_") })
+		if err != nil || len(missing) == 0 {
+			return "", "", err
+		}
+		return denied + strings.Join(missing, ", "), PostgresSchemaPrivilegeFix, nil
+	}
+	// The server checks the privilege when it prepares the statement, which is never executed.
+	prepared, err := s.db.PrepareContext(ctx, "CREATE TABLE fairlead_upgrade_check (id int PRIMARY KEY)")
+	if isPrivilegeDenied(err) {
+		return denied + "CREATE", "as a database administrator, run GRANT CREATE ON <database>.* TO <user>", nil
+	}
+	if err != nil {
+		return "", "", err
+	}
+	defer func() { _ = prepared.Close() }()
+	return "", "", nil
 }
 
 // RunningProcess is a bridge or agent that is recorded in the database as running.

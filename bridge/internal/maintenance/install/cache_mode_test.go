@@ -154,3 +154,18 @@ func TestPolling_UsesClouddriversPasswordOnlyForItsDatabase(t *testing.T) {
 		Registry: testRegistry, OutputDir: t.TempDir()})
 	expectContains(t, fmt.Sprint(err), "not Clouddriver's database", passwordFlagsHint)
 }
+
+func TestSQLMode_WarnsAboutAnotherDatabase(t *testing.T) {
+	options := Options{BasePath: releasedBase, DatabaseDSN: ownDSN, DatabasePasswordFile: passwordFile(t)}
+	expectContains(t, fmt.Sprint(run(t, options).Warnings), "clouddriver at mariadb:3306", "fairlead at small:3306")
+	options.CacheMode = "polling"
+	if warnings := fmt.Sprint(run(t, options).Warnings); strings.Contains(warnings, "mariadb") {
+		t.Errorf("polling mode warns about Clouddriver's database: %s", warnings)
+	}
+}
+
+func TestDatabaseDSN_WithoutUserShowsItsOwnFormat(t *testing.T) {
+	_, err := Run(t.Context(), Options{BasePath: redisBase(t), DatabaseDSN: "postgres://small/fairlead",
+		Registry: testRegistry, OutputDir: t.TempDir()})
+	expectContains(t, fmt.Sprint(err), "has no user", postgresDSNFormat)
+}

@@ -73,6 +73,11 @@ func (p *plan) checkDatabase() error {
 		return invalidOptionf("Clouddriver uses %s, but the bridges would use %s; pass Clouddriver's jdbcUrl as "+
 			"--database-dsn", product, location)
 	}
+	if clouddriver := p.clouddriverConfig.databases(); !p.cache.isPolling() && p.DatabaseDSN != "" &&
+		len(clouddriver) > 0 && !p.isClouddriverDatabase(location) {
+		p.warn("Clouddriver uses %s, but --database-dsn names %s. Unless both are the same database, Spinnaker will "+
+			"not show data from agents.", clouddriver[0], location)
+	}
 	return p.checkDatabaseHost(location)
 }
 

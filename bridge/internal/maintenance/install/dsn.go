@@ -20,8 +20,11 @@ func (p *plan) resolveDSN() error {
 		connection, err := dsn.Parse(p.DatabaseDSN, settings)
 		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.User == "" {
 			if settings.User = p.clouddriverUser(); settings.User == "" {
-				return invalidOptionf("--database-dsn: has no user; pass --database-user, or use the format %s",
-					dsnFormat)
+				format := dsnFormat
+				if dsn.IsPostgres(p.DatabaseDSN) {
+					format = postgresDSNFormat
+				}
+				return invalidOptionf("--database-dsn: has no user; pass --database-user, or use the format %s", format)
 			}
 		}
 		return p.setDSN(p.DatabaseDSN, settings, "--database-dsn")

@@ -71,7 +71,18 @@ func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Findi
 	if err != nil {
 		return nil, err
 	}
-	findings = append(findings, checkSchema(pending, newer))
+	schema := checkSchema(pending, newer)
+	if len(pending) > 0 {
+		problem, fix, err := s.MigrationBlocker(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if problem != "" {
+			schema.Level, schema.Fix = doctor.Fault, fix
+			schema.Text = "upgraded bridges cannot migrate the database schema, because " + problem
+		}
+	}
+	findings = append(findings, schema)
 	bridges, err := s.RunningBridges(ctx)
 	if err != nil {
 		return nil, err
