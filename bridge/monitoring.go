@@ -23,7 +23,7 @@ func (b *Bridge) buildMonitoring() {
 		MetricsErr:      b.metricsServer.ListenErr,
 		// The plugin server is created after the monitor.
 		ClouddriverCache: func() string { return b.pluginServer.SelfCheck().GetCache() },
-		PollProblem:      func() string { return b.pluginServer.PollProblem() },
+		PollProblem:      func() string { return b.pluginServer.PollProblemWithFix() },
 		Log:              b.log,
 	})
 }

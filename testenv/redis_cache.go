@@ -52,7 +52,8 @@ func (c *clouddriverComponent) useRedis(settings map[string]any) error {
 // bridges' database. Options.Configure no longer applies. The bridges are not changed.
 func (e *Env) MoveToSQLCache(ctx context.Context) error {
 	dir := filepath.Join(e.dir, processName("clouddriver", 0))
-	if err := os.Rename(filepath.Join(dir, sqlConfigFile), filepath.Join(dir, "config", "clouddriver.yml")); err != nil {
+	if err := os.Rename(filepath.Join(dir, sqlConfigFile),
+		filepath.Join(dir, "config", "clouddriver.yml")); err != nil {
 		return err
 	}
 	return e.Restart(ctx, "clouddriver", 0, true)

@@ -25,7 +25,8 @@ func accountToProto(a call.Account, polling bool) (*clouddriverv1.Account, error
 	if polling && !a.IsGroup {
 		settings["cacheThreads"] = 1
 		for _, r := range a.Declaration.GetCustomResources() {
-			declaredKinds = append(declaredKinds, qualifyKind(r.GetKubernetesKind(), a.ClusterInfo.GetCustomResources()))
+			declaredKinds = append(declaredKinds,
+				qualifyKind(r.GetKubernetesKind(), a.ClusterInfo.GetCustomResources()))
 		}
 	}
 	definition, err := structpb.NewStruct(settings)

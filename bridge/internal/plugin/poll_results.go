@@ -106,22 +106,33 @@ func (p *pollResults) recordSkipped(account string) {
 
 // PollProblem returns a sentence about the accounts whose polls through this bridge fail, or "" if there are none.
 func (s *Server) PollProblem() string {
-	p := s.pollResults
+	problem, _ := s.pollResults.describe()
+	return problem
+}
+
+// PollProblemWithFix is like PollProblem, but adds the fix for a denied poll.
+func (s *Server) PollProblemWithFix() string {
+	problem, denied := s.pollResults.describe()
+	if denied {
+		problem += "; grant the agent the list permission, or add the kind to the account's omitKinds or the " +
+			"namespace to its omitNamespaces"
+	}
+	return problem
+}
+
+// describe returns a sentence about the current failures, and whether the failure that it quotes is a denial.
+func (p *pollResults) describe() (problem string, denied bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.failures, func(_ string, f pollFailure) bool { return time.Since(f.at) > pollFailureTTL })
 	if len(p.failures) == 0 {
-		return ""
+		return "", false
 	}
 	first := slices.Min(slices.Collect(maps.Keys(p.failures)))
 	subject := "account " + first
 	if len(p.failures) > 1 {
 		subject = fmt.Sprintf("%d accounts, including %s", len(p.failures), first)
 	}
-	reason := p.failures[first].reason
-	if p.failures[first].denied {
-		reason += "; grant the agent the list permission, or add the kind to the account's omitKinds or the " +
-			"namespace to its omitNamespaces"
-	}
-	return fmt.Sprintf("Spinnaker's views are outdated or incomplete because polls fail for %s: %s", subject, reason)
+	return fmt.Sprintf("Spinnaker's views are outdated or incomplete because polls fail for %s: %s", subject,
+		p.failures[first].reason), p.failures[first].denied
 }

@@ -95,7 +95,8 @@ func TestIsOnlyDenied_RejectsAnyOtherFailure(t *testing.T) {
 		doneOutcome(),
 		doneOutcome(forbidden, &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 500}),
 		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: "proxy: 403 Forbidden"}),
-		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Message: "<html>Forbidden (get pods)"}),
+		doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403,
+			Message: "<html>Forbidden (get pods)"}),
 		{State: linkv1.Outcome_STATE_CANCELLED, Failures: []*linkv1.Failure{forbidden}},
 	} {
 		if isOnlyDenied(outcome) {
@@ -131,7 +132,8 @@ func TestPollProblem_LastsUntilTheSameListSucceeds(t *testing.T) {
 			error) {
 			return doneOutcome(failures...), nil
 		})
-		denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden", Message: "no pods"}
+		denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden",
+			Message: "no pods"}
 		for _, step := range []struct {
 			account, kind string
 			fails         bool
@@ -188,7 +190,7 @@ func TestPollProblem_ShowsEachLineOnceWithTheFix(t *testing.T) {
 		return doneOutcome(denied, denied, denied), nil
 	})
 	_, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard)
-	if got := s.PollProblem(); strings.Count(got, "no access") != 1 || !strings.Contains(got, "omitKinds") {
+	if got := s.PollProblemWithFix(); strings.Count(got, "no access") != 1 || !strings.Contains(got, "omitKinds") {
 		t.Errorf("the problem is %q", got)
 	}
 }

@@ -97,7 +97,8 @@ func withPostgresFix(err error) error {
 
 // explainPostgresConnectError adds the fix to an error with which the server rejected a connection.
 func explainPostgresConnectError(err error, cfg *pgconn.Config) error {
-	isTLSOptional := slices.ContainsFunc(cfg.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	isTLSOptional := slices.ContainsFunc(cfg.Fallbacks,
+		func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	if isTLSOptional && sqlState(err) != "" {
 		err = optionalTLSError{err}
 	}
