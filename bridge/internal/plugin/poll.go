@@ -60,8 +60,8 @@ func (s *Server) runPoll(ctx context.Context, account string, op *linkv1.Operati
 }
 
 // listServedKinds runs a list without the kinds that the cluster does not serve. For its own accounts, Clouddriver
-// finds these kinds with checkPermissionsOnStartup. Agent accounts cannot use that setting, because Clouddriver would then
-// reject a kind until its next restart if the agent was disconnected during the check.
+// finds these kinds with checkPermissionsOnStartup. Agent accounts cannot use that setting, because Clouddriver would
+// then reject a kind until its next restart if the agent was disconnected during the check.
 func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	for {
