@@ -42,7 +42,8 @@ func TestDoctor_ReportsFailingPolls(t *testing.T) {
 	c.Cache.Mode = config.CacheModePolling
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
-	f.ConnectAgent(bridgetest.NewHello("agent", "prod")).HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
+	agent := f.ConnectAgent(bridgetest.NewHello("agent", "prod"))
+	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403}
 	})
 	operator := f.logIn(f.adminToken())

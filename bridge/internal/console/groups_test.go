@@ -84,5 +84,6 @@ func TestGroupPages_ShowDisconnectedMembers(t *testing.T) {
 		_, page := viewer.get("/console/groups")
 		return strings.Contains(page, note)
 	})
-	viewer.expectGet("/console/groups/shops", http.StatusOK, note, "members fail the preflight", "prod-06: Disconnected")
+	viewer.expectGet("/console/groups/shops", http.StatusOK, note, "members fail the preflight",
+		"prod-06: Disconnected")
 }

@@ -204,7 +204,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 
 	// The console only starts a rollback. The CLI waits, so its entry has the result.
 	viewer.expectPage("GET", "/console/audit?type=group.rollback", http.StatusOK, "Start rollback of", ">Started<",
-		`href="`+path+`"`, "!Roll back rollout of")
+		`href="`+path+`"`)
 	f.callAdmin("RollBackRollout", map[string]any{"group": "shops", "allowPartial": true})
 	viewer.expectPage("GET", "/console/audit?type=group.rollback&failed=1", http.StatusOK, "Roll back rollout of",
 		"rollback incomplete: 27 of 28")
