@@ -73,7 +73,7 @@ func TestConsole_LogsInWithDex(t *testing.T) {
 	}
 }
 
-// sessionCookie returns the value of the page's only cookie, and checks its attributes.
+// sessionCookie returns the value of the session cookie, and checks the attributes of all cookies.
 func (b browser) sessionCookie() (value string) {
 	b.t.Helper()
 	b.do(chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
@@ -81,13 +81,19 @@ func (b browser) sessionCookie() (value string) {
 		if err != nil {
 			return err
 		}
-		if len(result.Cookies) != 1 {
-			b.t.Fatalf("%d cookies, want 1", len(result.Cookies))
+		var sessions []string
+		for _, cookie := range result.Cookies {
+			if !cookie.Secure || !cookie.HTTPOnly || cookie.SameSite != network.CookieSameSiteStrict {
+				b.t.Fatalf("cookie %s is not Secure, HttpOnly and SameSite=Strict", cookie.Name)
+			}
+			if !strings.HasSuffix(cookie.Name, "_logout") { // That cookie marks the previous user's logout.
+				sessions = append(sessions, cookie.Value)
+			}
 		}
-		cookie := result.Cookies[0]
-		if value = cookie.Value; !cookie.Secure || !cookie.HTTPOnly || cookie.SameSite != network.CookieSameSiteStrict {
-			b.t.Fatalf("the session cookie is not Secure, HttpOnly and SameSite=Strict: %+v", cookie)
+		if len(sessions) != 1 {
+			b.t.Fatalf("%d session cookies, want 1", len(sessions))
 		}
+		value = sessions[0]
 		return nil
 	}))
 	return value
