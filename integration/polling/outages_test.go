@@ -87,9 +87,10 @@ func (f *fixture) testMoveToSQL(t *testing.T) {
 	must.NoError(t, err)
 	f.scaleAndAwaitViews(ctx, t, 1)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if status := f.status(ctx, t); status.GetRowsWritten() == 0 || len(status.GetProblems()) > 0 {
-			return fmt.Errorf("the bridge wrote %d rows and has the problems %q", status.GetRowsWritten(),
-				status.GetProblems())
+		// Check only the bridge's own problems, because an earlier subtest leaves a stopped rollout.
+		status := f.status(ctx, t)
+		if problems := status.GetBridges()[0].GetProblems(); status.GetRowsWritten() == 0 || len(problems) > 0 {
+			return fmt.Errorf("the bridge wrote %d rows and has the problems %q", status.GetRowsWritten(), problems)
 		}
 		return nil
 	}))
