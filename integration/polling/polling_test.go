@@ -55,7 +55,8 @@ func newFixture(t *testing.T, version string) *fixture {
 		Configure: func(config map[string]any) {
 			config["redis"].(map[string]any)["poll"] = map[string]any{"intervalSeconds": 4, "errorIntervalSeconds": 4}
 			// A poll of the built-in account runs kubectl once for each namespace.
-			config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)["namespaces"] = []any{namespace}
+			stock := config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)
+			stock["namespaces"] = []any{namespace}
 		},
 	}
 	scenario.AddFleet(&options)
