@@ -55,7 +55,7 @@ func fleetChecks() []check {
 			env *checkInput) []Finding {
 			fix := "check that Clouddriver is running and that its startup log shows Fairlead.Bridge as loaded; spinnaker.extensibility.plugins.Fairlead.Bridge.enabled must be true, the jar must be in plugins-root-path, and the plugin and the bridge must use the same secretFile"
 			if env.isPolling() {
-				fix += "; plugins before 0.3.0 stay inactive if Clouddriver keeps its cache in Redis"
+				fix += "; plugins of 0.2.0 and earlier stay inactive if Clouddriver keeps its cache in Redis"
 			}
 			p := env.Plugin
 			switch {
