@@ -20,7 +20,7 @@ import (
 )
 
 // An API server that rejects one value of a Secret quotes the other values in its error.
-func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
+func TestRejectedSecret_ValuesReachNobody(t *testing.T) {
 	const account, group, value = "redaction-a", "redaction-group", "value-of-a-rejected-secret"
 	p := newFixtureWithCluster(t, testenv.FullCluster)
 	b := p.startBridge(func(config map[string]any) {
@@ -56,20 +56,20 @@ func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 
 	encoded := base64.StdEncoding.EncodeToString([]byte(value))
 	data := fmt.Sprintf(`{"password":%q,"user":"not base64!"}`, encoded)
-	expectValueQuoted := func(caller, out string) {
+	expectRedacted := func(caller, out string) {
 		t.Helper()
-		if !strings.Contains(out, encoded) {
-			t.Errorf("%s did not get the API server's message: %s", caller, out)
+		if strings.Contains(out, encoded) || !strings.Contains(out, "illegal base64 data") {
+			t.Errorf("%s did not get the API server's message without the value: %s", caller, out)
 		}
 	}
 	configMap := `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"first","namespace":"default"}}`
 	out, _ := kubectl(manifest(data), apply...)
-	expectValueQuoted("apply", out)
+	expectRedacted("apply", out)
 	out, _ = kubectl(configMap+manifest(data), apply...)
-	expectValueQuoted("apply of two documents", out)
+	expectRedacted("apply of two documents", out)
 	out, _ = kubectl("", "-n", "default", "patch", "secrets.v1.", "db", "--patch", `{"data":`+data+"}")
-	expectValueQuoted("patch", out)
-	expectValueQuoted("the pipeline", p.runAsPipeline(config, &clouddriverv1.ExecuteRequest{Account: group,
+	expectRedacted("patch", out)
+	expectRedacted("the pipeline", p.runAsPipeline(config, &clouddriverv1.ExecuteRequest{Account: group,
 		Arguments: apply, Stdin: []byte(manifest(data))}))
 
 	created, err := b.admin.CreateToken(t.Context(), connect.NewRequest(&adminv1.CreateTokenRequest{Role: "viewer"}))
