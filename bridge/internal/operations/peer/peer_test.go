@@ -304,6 +304,11 @@ func testAccountMoves(t *testing.T, local, remote *testBridge) {
 	remote.router.RemoveRoute("s", "a")
 	remote.directory.RemoveSessionAccount("s", "a")
 	b := remote.connect("s2", "j")
+	// A lookup that still finds the first session would keep its route for the third change.
+	must.Eventually(t, waitTimeout, "the directory has only the second session", func() bool {
+		found, err := remote.store.AgentsForAccounts(t.Context(), []string{"a"})
+		return err == nil && len(found) == 1
+	})
 	resultCh = local.runAsync(t.Context(), true, io.Discard)
 	// The relay to the first agent is still open. That agent receives only the operation's ID, to check its ledger.
 	id, start := a.expectStart("the ledger query for the second change")
