@@ -105,7 +105,7 @@ func (r *kindResolver) resolve(kindName string) (*meta.RESTMapping, error) {
 		case err != nil:
 			return nil, schema.GroupVersion{}, err
 		case m == nil:
-			return nil, schema.GroupVersion{}, &UnknownKindError{KindName: kindName}
+			return nil, schema.GroupVersion{}, c.unknownKindError(kindName)
 		}
 		return m, m.Resource.GroupVersion(), nil
 	})

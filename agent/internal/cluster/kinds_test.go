@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -256,6 +257,14 @@ func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	f.eventually("services are live", func() bool { return f.sink.isLive("service") })
 	if w := f.watchedKinds(); !slices.Equal(w, []cats.Type{"service", kind}) || f.dropReason(kind) != "" {
 		t.Errorf("watches %v, dropped %q", w, f.dropReason(kind))
+	}
+	for name, want := range map[string]bool{kind: true, "things.v1.stale.example.com": true,
+		"Thing.other.example.com": false, "podPreset": false} {
+		var unknown *UnknownKindError
+		if _, err := f.cluster.Client(t.Context()).ResolveKind(name); !errors.As(err, &unknown) ||
+			unknown.DiscoveryFailed != want {
+			t.Errorf("%s: got %#v, want DiscoveryFailed to be %v", name, err, want)
+		}
 	}
 	deleteAPIService()
 	f.eventually("the kind is dropped", func() bool {

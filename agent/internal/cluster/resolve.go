@@ -6,12 +6,16 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/fairlead/fairlead/proto/cats"
 )
 
 // UnknownKindError means that the API server does not have a kind.
 type UnknownKindError struct {
 	// KindName is the kind as the user typed it.
 	KindName string
+	// DiscoveryFailed is set if the kind may exist after all, because discovery failed for its API group.
+	DiscoveryFailed bool
 }
 
 // Error returns kubectl's message without the "error: " prefix.
@@ -21,6 +25,13 @@ func (e *UnknownKindError) Error() string {
 		return fmt.Sprintf("the server doesn't have a resource type %q in group %q", resource.Resource, resource.Group)
 	}
 	return fmt.Sprintf("the server doesn't have a resource type %q", resource.Resource)
+}
+
+// unknownKindError returns the error for a kind that findMapping did not find.
+func (c *catalog) unknownKindError(kindName string) error {
+	versioned, _ := schema.ParseResourceArg(kindName)
+	return &UnknownKindError{KindName: kindName, DiscoveryFailed: c.isPossiblyServed(cats.ParseType(kindName)) ||
+		versioned != nil && c.failedGroups[versioned.Group]}
 }
 
 // findMapping resolves a kind as the kubectl CLI does. kindName is a plural, singular or short name, or a kind, in any

@@ -54,7 +54,8 @@ func aggregateErrors(errs []error) error {
 func toFailure(err error, server string) *linkv1.Failure {
 	var unknown *cluster.UnknownKindError
 	if errors.As(err, &unknown) {
-		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: unknown.KindName}
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: unknown.KindName,
+			DiscoveryFailed: unknown.DiscoveryFailed}
 	}
 	// kubectl checks only the outermost error, so a wrapped API error counts as a client error.
 	if status, ok := err.(apierrors.APIStatus); ok {

@@ -108,7 +108,7 @@ func (a *memberResult) failedWith(reason string) bool {
 func (a *memberResult) isNotFound() bool {
 	failures := a.outcome.GetFailures()
 	return a.failedWith("NotFound") || len(failures) == 1 &&
-		(failures[0].GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND ||
+		(failures[0].GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND && !failures[0].GetDiscoveryFailed() ||
 			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
 }
 

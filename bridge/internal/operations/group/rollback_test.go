@@ -106,6 +106,29 @@ func TestAutoRollback_RestoresChangedMembers(t *testing.T) {
 	})
 }
 
+// A resource that cannot be read must not count as new, because a rollback would then delete it.
+func TestAutoRollback_KeepsResourceWhoseDiscoveryFailed(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].AutoRollback = true
+		w.mustRollOut(t, deployVersion("1"))
+		before := w.dump()
+		w.failInSecondWave()
+		rejectApply, recovered := w.intercept, false
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member != "shop-00" {
+				return rejectApply(member, op)
+			}
+			if recovered = recovered || op.GetApply() != nil; !recovered && op.GetGet().GetName() == "settings" {
+				return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+					Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: "configMap", DiscoveryFailed: true}}}, "", nil
+			}
+			return nil, "", nil
+		}
+		expectText(t, w.rollOut(t, deployVersion("2")), "shop-00")
+		w.expectDump(t, before)
+	})
+}
+
 func TestAutoRollback_SkipsToleratedFailure(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].AutoRollback, w.specs[0].MaximumFailures = true, 1

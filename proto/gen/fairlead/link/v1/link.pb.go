@@ -5052,9 +5052,12 @@ type Failure struct {
 	// The HTTP status code.
 	Code uint32 `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
 	// kubectl's message prefix, if any, such as `error when applying patch:`.
-	Context       string `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Context string `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
+	// With CAUSE_UNKNOWN_KIND: the kind may exist after all, because discovery failed for its API group. Agents of version
+	// 0.2.0 or earlier never set this field.
+	DiscoveryFailed bool `protobuf:"varint,6,opt,name=discovery_failed,json=discoveryFailed,proto3" json:"discovery_failed,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Failure) Reset() {
@@ -5120,6 +5123,13 @@ func (x *Failure) GetContext() string {
 		return x.Context
 	}
 	return ""
+}
+
+func (x *Failure) GetDiscoveryFailed() bool {
+	if x != nil {
+		return x.DiscoveryFailed
+	}
+	return false
 }
 
 // Operation is one typed action on an account's cluster. It mirrors the command lines of Clouddriver's
@@ -7078,13 +7088,14 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04verb\x18\x04 \x01(\tR\x04verb\"\x93\x02\n" +
+	"\x04verb\x18\x04 \x01(\tR\x04verb\"\xbe\x02\n" +
 	"\aFailure\x125\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\x1f.fairlead.link.v1.Failure.CauseR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04code\x18\x04 \x01(\rR\x04code\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\tR\acontext\"q\n" +
+	"\acontext\x18\x05 \x01(\tR\acontext\x12)\n" +
+	"\x10discovery_failed\x18\x06 \x01(\bR\x0fdiscoveryFailed\"q\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCAUSE_SERVER\x10\x01\x12\x16\n" +
