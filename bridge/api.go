@@ -224,6 +224,7 @@ func (b *Bridge) newStatusAPI(accountLister statusapi.AccountLister) *statusapi.
 		Groups:        b.groups,
 		GroupRegistry: b.groupRegistry,
 		Plugin:        b.pluginServer,
+		Polls:         b.pollTracker,
 		PluginCallers: b.pluginCallTracker,
 		AccountLister: accountLister,
 		Log:           b.log,

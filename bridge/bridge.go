@@ -47,6 +47,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
@@ -86,6 +87,7 @@ type Bridge struct {
 	pluginServer   *plugin.Server
 	// pluginCallTracker tracks the calls that Clouddriver's plugin makes to pluginServer.
 	pluginCallTracker *plugin.CallTracker
+	pollTracker       *polls.Tracker
 	adminServer       *admin.Server
 	metricsRegistry   *prometheus.Registry
 	// agentMetrics holds the metrics that agents have sent.
@@ -150,6 +152,7 @@ func (b *Bridge) build() (err error) {
 		b.accountRegistry.NotifyChanged()
 	}, b.log)
 	b.buildGroups()
+	b.pollTracker = b.newPollTracker()
 	b.buildMonitoring()
 	if b.pluginServer, err = b.newPluginServer(); err != nil {
 		return err

@@ -27,19 +27,6 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 	})
 }
 
-// pluginPolling returns the plugin endpoint's settings for polling mode, or nil in SQL mode.
-func (b *Bridge) pluginPolling() *plugin.Polling {
-	if !b.cfg.Cache.IsPolling() {
-		return nil
-	}
-	return &plugin.Polling{SkipReason: func(name string) string {
-		if account, _ := b.accountRegistry.Get(name); !account.IsConnected() {
-			return "no agent is connected"
-		}
-		return b.accountRegistry.PauseReason(name)
-	}}
-}
-
 // pluginRemoteAuth returns the mutual TLS settings of the plugin endpoint, or nil if the plugin connects over loopback.
 func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 	if !b.cfg.Plugin.MutualTLS {

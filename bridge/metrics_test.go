@@ -77,6 +77,7 @@ var typicalValues = map[string]string{
 	"fairlead_bridge_operations_total":                            "1 to 10 per second",
 	"fairlead_bridge_operations_unserved_accounts":                "0",
 	"fairlead_bridge_plugin_calling":                              "1",
+	"fairlead_bridge_poll_problem_accounts":                       "0",
 	"fairlead_bridge_polls_total":                                 "no increase of `failed`",
 	"fairlead_bridge_plugin_refused_total":                        "0",
 	"fairlead_bridge_plugin_certificate_expiry_timestamp_seconds": "up to a year ahead",

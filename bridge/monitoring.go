@@ -19,11 +19,11 @@ func (b *Bridge) buildMonitoring() {
 		Sessions:        b.sessionService,
 		Groups:          b.groups,
 		PluginCallers:   b.pluginCallTracker,
+		Polls:           b.pollTracker,
 		IsConfigInvalid: b.configWatcher.IsInvalid,
 		MetricsErr:      b.metricsServer.ListenErr,
 		// The plugin server is created after the monitor.
 		ClouddriverCache: func() string { return b.pluginServer.SelfCheck().GetCache() },
-		PollProblem:      func() string { return b.pluginServer.PollProblemWithFix() },
 		Log:              b.log,
 	})
 }

@@ -66,7 +66,7 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 			PermitWithoutStream: true}),
 	)
 	relays := peer.NewServer(b.countingRunner.Router, b.directory, b.sessionService.KindStatus,
-		b.sessionService.ResyncIfAttached)
+		b.sessionService.ResyncIfAttached, b.pollTracker.Report)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessionService.RegisterPeer(server)
 	serveErr := make(chan error, 1)

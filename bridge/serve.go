@@ -82,6 +82,9 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	})
 	group.Go(func() error { return b.countingRunner.Router.RunTimers(componentCtx) })
 	group.Go(func() error { return b.peerClient.Run(componentCtx) })
+	if b.cfg.Cache.IsPolling() {
+		group.Go(func() error { return b.pollTracker.Run(componentCtx) })
+	}
 	if peers != nil {
 		group.Go(func() error { return b.servePeers(componentCtx, peers) })
 	}

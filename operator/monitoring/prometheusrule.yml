@@ -92,6 +92,15 @@ spec:
         summary: "Bridge {{ $labels.instance }} lost {{ $value | humanize }} agent sessions in ten minutes."
         description: "A load balancer or the network is closing connections, or agents are restarting."
         runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadAgentsFlapping.md
+    - alert: FairleadPollsFailing
+      # Every bridge counts the polls of all bridges. A single failure is counted for five minutes.
+      expr: max by (problem) (fairlead_bridge_poll_problem_accounts) > 0
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "Clouddriver's polls of {{ $value }} accounts have the problem \"{{ $labels.problem }}\"."
+        description: "Spinnaker's views of these accounts are outdated or incomplete. \"fairlead status\" names the accounts."
+        runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadPollsFailing.md
     - alert: FairleadCacheBehind
       expr: fairlead_bridge_cache_queue_oldest_seconds > 30
       for: 2m

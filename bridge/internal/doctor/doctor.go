@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -65,8 +66,8 @@ type Target struct {
 	AccountProblems map[string]string
 	// AccountsError is why a running bridge could not list its accounts, or "".
 	AccountsError string
-	// PollProblem describes the polls that fail in polling mode, or is "".
-	PollProblem string
+	// PollProblems lists the failed, denied and missing polls in polling mode.
+	PollProblems []polls.Problem
 	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
 	UnlistedResources map[string][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.

@@ -129,13 +129,11 @@ func checkAccountList(env *checkInput) []Finding {
 		`resolve any database findings, or wait for the bridge to start, and run "fairlead doctor" again`)
 }
 
-func checkPolls(env *checkInput) []Finding {
-	if env.PollProblem == "" {
-		return nil
+func checkPolls(env *checkInput) (findings []Finding) {
+	for _, p := range env.PollProblems {
+		findings = append(findings, errorFinding(p.Text, p.Fix)...)
 	}
-	return errorFinding(env.PollProblem, "if the API server denies the list, grant the agent the list permission, or "+
-		"exclude the kind or namespace with the account's omitKinds or omitNamespaces; otherwise, check the API server "+
-		"and the agent's log")
+	return findings
 }
 
 // checkUnservedAccounts reports the accounts that no agent serves. The finding is only a warning, because in a large

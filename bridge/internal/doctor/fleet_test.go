@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 )
 
 func TestPluginLoaded_ShowsRecentDisconnect(t *testing.T) {
@@ -34,7 +36,8 @@ func TestAccountsWork_ReportsFailedListAndFailingPolls(t *testing.T) {
 		text   string
 	}{
 		Warning: {Target{AccountsError: "accounts are not loaded yet"}, "accounts are not loaded yet"},
-		Fault:   {Target{AccountProblems: map[string]string{}, PollProblem: "polls fail for a"}, "polls fail for a"},
+		Fault: {Target{AccountProblems: map[string]string{},
+			PollProblems: []polls.Problem{{Text: "polls fail for a", Fix: "retry"}}}, "polls fail for a"},
 	} {
 		findings := Run(t.Context(), &test.target)
 		f := findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Check == "accounts-work" })]

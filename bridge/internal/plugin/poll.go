@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -20,9 +23,12 @@ const (
 	// maxConcurrentPolls leaves most of an agent's operation slots to deploys, even if that agent serves all accounts.
 	// Further polls wait.
 	maxConcurrentPolls = 64
-	// maxConcurrentRetries is a separate limit for accounts whose last poll failed, so that clusters that do not
+	// maxConcurrentFailingPolls is a separate limit for accounts whose last poll failed, so that clusters that do not
 	// respond cannot delay the others.
-	maxConcurrentRetries = 16
+	maxConcurrentFailingPolls = 16
+	// maxAdmittedPolls limits the polls that wait or run, because each of them also counts as a command. The other half
+	// of the commands is reserved for deploys.
+	maxAdmittedPolls = maxConcurrentOperations / 2
 	// pollTimeout limits how long a cluster that does not respond can occupy a slot. It is Clouddriver's default
 	// timeout for a whole run of a caching agent.
 	pollTimeout = 5 * time.Minute
@@ -32,31 +38,77 @@ const (
 type Polling struct {
 	// SkipReason returns why an account must not be polled now, or "".
 	SkipReason func(account string) string
+	Tracker    *polls.Tracker
 }
 
 // runPoll runs a list for one of Clouddriver's caching agents.
 func (s *Server) runPoll(ctx context.Context, account string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
+	tracker := s.opts.Polling.Tracker
 	if reason := s.opts.Polling.SkipReason(account); reason != "" {
-		s.pollResults.recordSkipped(account)
+		tracker.Record(polls.Result{Account: account, Outcome: polls.Skipped})
 		return nil, fmt.Errorf("account %q was not polled: %s", account, reason)
 	}
+	outcome, err := s.listInPollSlot(ctx, account, op, output)
+	// A canceled poll says nothing about the account. Clouddriver is shutting down.
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		tracker.Record(toPollResult(account, op, outcome, err))
+	}
+	return outcome, err
+}
+
+// listInPollSlot waits for a free slot and runs a list.
+func (s *Server) listInPollSlot(ctx context.Context, account string, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, error) {
+	select {
+	case s.pollAdmissions <- struct{}{}:
+		defer func() { <-s.pollAdmissions }()
+	default:
+		return nil, fmt.Errorf("account %q was not polled because %d polls are already waiting or running; add "+
+			"Clouddriver replicas or poll less often", account, maxAdmittedPolls)
+	}
 	slots := s.pollSlots
-	if s.pollResults.isFailing(account) {
-		slots = s.pollRetrySlots
+	if s.opts.Polling.Tracker.IsFailing(account) {
+		slots = s.failingPollSlots
 	}
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
-		s.pollResults.record(account, op, nil, fmt.Errorf("no poll slot was free: %w", ctx.Err()))
-		return nil, ctx.Err()
+		return nil, fmt.Errorf("no poll slot was free: %w", ctx.Err())
 	}
 	ctx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), pollTimeout)
 	defer cancel()
-	outcome, err := s.listServedKinds(ctx, account, op, output)
-	s.pollResults.record(account, op, outcome, err)
-	return outcome, err
+	return s.listServedKinds(ctx, account, op, output)
+}
+
+func toPollResult(account string, op *linkv1.Operation, outcome *linkv1.Outcome, err error) polls.Result {
+	kinds := strings.Join(slices.Sorted(slices.Values(op.GetList().GetKinds())), ",")
+	result := polls.Result{Account: account, List: op.GetList().GetNamespace() + "/" + kinds,
+		IsCRDList: kinds == "customResourceDefinition", Outcome: polls.Succeeded}
+	if _, stderr, code := kubectl.Render(op, outcome, err); code != 0 {
+		result.Outcome, result.Reason = polls.Failed, joinDistinctLines(stderr)
+	}
+	if err == nil && isOnlyDenied(outcome) {
+		result.Outcome = polls.Denied
+	}
+	if slices.ContainsFunc(outcome.GetFailures(), (*linkv1.Failure).GetDiscoveryFailed) {
+		result.Reason = "API discovery failed (see \"kubectl get apiservices\"): " + result.Reason
+	}
+	return result
+}
+
+// joinDistinctLines returns text on one line, without repeated lines. A failed list has a line for each kind.
+func joinDistinctLines(text string) string {
+	var distinct []string
+	seen := map[string]bool{"": true}
+	for line := range strings.Lines(text) {
+		if line = strings.Join(strings.Fields(line), " "); !seen[line] {
+			seen[line] = true
+			distinct = append(distinct, line)
+		}
+	}
+	return strings.Join(distinct, " ")
 }
 
 // listServedKinds runs a list without the kinds that the cluster does not serve. For its own accounts, Clouddriver
@@ -79,10 +131,11 @@ func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1
 }
 
 // indexOfUnknownKind returns the index of the kind that failed a list because the cluster does not serve it, or -1.
-// Every supported cluster serves the default kinds, so such a kind is unknown only if discovery failed.
+// Older agents do not report failed discovery, but every supported cluster serves the default kinds.
 func indexOfUnknownKind(kinds []string, outcome *linkv1.Outcome) int {
 	failures := outcome.GetFailures()
 	if len(failures) != 1 || failures[0].GetCause() != linkv1.Failure_CAUSE_UNKNOWN_KIND ||
+		failures[0].GetDiscoveryFailed() ||
 		slices.ContainsFunc(cats.DefaultTypes(), cats.ParseType(failures[0].GetMessage()).Equal) {
 		return -1
 	}

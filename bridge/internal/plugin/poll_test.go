@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -21,7 +23,7 @@ func newPollingServer(t *testing.T, r runnerFunc) *Server {
 	s := newTestServer(t, filepath.Join(t.TempDir(), "secret"), newFakeRegistry(), r)
 	s.opts.Polling = &Polling{SkipReason: func(account string) string {
 		return map[string]string{"paused": "caching is paused"}[account]
-	}}
+	}, Tracker: polls.NewTracker(polls.Options{Log: s.opts.Log})}
 	return s
 }
 
@@ -125,37 +127,42 @@ func TestAccountToProto_LetsClouddriverPollAccountsButNotGroups(t *testing.T) {
 	}
 }
 
-func TestPollProblem_LastsUntilTheSameListSucceeds(t *testing.T) {
+func TestPoll_FailsIfDiscoveryFailed(t *testing.T) {
+	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+		error) {
+		return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: "Widget.example.com",
+			DiscoveryFailed: true}), nil
+	})
+	if outcome, _ := s.runPoll(t.Context(), "prod", listOf("Widget.example.com"), io.Discard); len(
+		outcome.GetFailures()) == 0 {
+		t.Error("the poll succeeded, so Clouddriver would evict the kind")
+	}
+	if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); !strings.Contains(got, "API discovery failed") {
+		t.Errorf("the problems are %s", got)
+	}
+}
+
+func TestPoll_LeavesHalfOfTheCommandsToDeploys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var failures []*linkv1.Failure
-		s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
-			error) {
-			return doneOutcome(failures...), nil
+		s := newPollingServer(t, func(ctx context.Context, _ string, _ *linkv1.Operation, _ bool,
+			_ io.Writer) (*linkv1.Outcome, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
 		})
-		denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden",
-			Message: "no pods"}
-		for _, step := range []struct {
-			account, kind string
-			fails         bool
-			want          string
-		}{
-			{"prod", "customResourceDefinition", true, ""},
-			{"prod", "pod", true, "account prod: Error from server (Forbidden): no pods"},
-			{"prod", "job", false, "account prod:"},
-			{"dev", "pod", true, "2 accounts, including dev:"},
-			{"dev", "pod", false, "account prod:"},
-		} {
-			if failures = nil; step.fails {
-				failures = append(failures, denied)
-			}
-			_, _ = s.runPoll(t.Context(), step.account, listOf(step.kind), io.Discard)
-			if got := s.PollProblem(); (got == "") != (step.want == "") || !strings.Contains(got, step.want) {
-				t.Errorf("after %+v, the problem is %q", step, got)
-			}
+		ctx, cancel := context.WithCancel(t.Context())
+		for range maxConcurrentOperations / 2 {
+			go func() { _, _ = s.runPoll(ctx, "waiting", listOf("pod"), io.Discard) }()
 		}
-		time.Sleep(pollFailureTTL + time.Second)
-		if got := s.PollProblem(); got != "" {
-			t.Errorf("an old failure is still reported: %s", got)
+		synctest.Wait()
+		if _, err := s.runPoll(ctx, "prod", listOf("pod"), io.Discard); err == nil ||
+			!strings.Contains(err.Error(), "polls are already waiting") {
+			t.Errorf("unexpected error: %v", err)
+		}
+		cancel()
+		synctest.Wait()
+		// The canceled polls are not failures of their account.
+		if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); !strings.Contains(got, "fail for account prod:") {
+			t.Errorf("the problems are %s", got)
 		}
 	})
 }
@@ -189,8 +196,10 @@ func TestPollProblem_ShowsEachLineOnceWithTheFix(t *testing.T) {
 		error) {
 		return doneOutcome(denied, denied, denied), nil
 	})
+	_, _ = s.runPoll(t.Context(), "namespaced", listOf("customResourceDefinition"), io.Discard)
 	_, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard)
-	if got := s.PollProblemWithFix(); strings.Count(got, "no access") != 1 || !strings.Contains(got, "omitKinds") {
-		t.Errorf("the problem is %q", got)
+	if got := fmt.Sprint(s.opts.Polling.Tracker.Problems()); strings.Count(got, "no access") != 1 ||
+		!strings.Contains(got, "denied for account prod:") || !strings.Contains(got, "omitKinds") {
+		t.Errorf("the problems are %s", got)
 	}
 }

@@ -93,10 +93,10 @@ type Server struct {
 	callTracker      *CallTracker
 	headerUsage      headerUsageTracker
 	selfCheck        selfCheckTracker
-	pollResults      *pollResults
 	operationSlots   chan struct{} // semaphore with one slot for each operation
+	pollAdmissions   chan struct{} // semaphore with one slot for each waiting or running poll
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
-	pollRetrySlots   chan struct{} // the same for accounts whose polls fail
+	failingPollSlots chan struct{} // the same for accounts whose polls fail
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	rejectedRequests prometheus.Counter
 }
@@ -113,13 +113,13 @@ func New(opts Options) (*Server, error) {
 		opts.CallTracker = NewCallTracker()
 	}
 	s := &Server{
-		opts:           opts,
-		callTracker:    opts.CallTracker,
-		operationSlots: make(chan struct{}, maxConcurrentOperations),
-		pollResults:    newPollResults(),
-		pollRetrySlots: make(chan struct{}, maxConcurrentRetries),
-		pollSlots:      make(chan struct{}, maxConcurrentPolls),
-		stopping:       make(chan struct{}),
+		opts:             opts,
+		callTracker:      opts.CallTracker,
+		operationSlots:   make(chan struct{}, maxConcurrentOperations),
+		failingPollSlots: make(chan struct{}, maxConcurrentFailingPolls),
+		pollAdmissions:   make(chan struct{}, maxAdmittedPolls),
+		pollSlots:        make(chan struct{}, maxConcurrentPolls),
+		stopping:         make(chan struct{}),
 		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
@@ -128,7 +128,7 @@ func New(opts Options) (*Server, error) {
 		}),
 	}
 	if opts.Metrics != nil {
-		opts.Metrics.MustRegister(s.rejectedRequests, s.pollResults.total)
+		opts.Metrics.MustRegister(s.rejectedRequests)
 	}
 	switch {
 	case opts.RemoteAuth != nil:

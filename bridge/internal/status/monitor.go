@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -32,12 +33,11 @@ type Options struct {
 	Sessions      *session.Service
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker
+	Polls         *polls.Tracker
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
 	// ClouddriverCache returns where Clouddriver keeps its cache, as its plugin reported, or "" if that is unknown.
 	ClouddriverCache func() string
-	// PollProblem describes the failing polls in polling mode, or returns "".
-	PollProblem func() string
 	// MetricsErr returns the reason why metrics cannot be served, or nil.
 	MetricsErr func() error
 	Log        *slog.Logger

@@ -45,7 +45,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 func (m *Monitor) cacheProblem() string {
 	switch cache := m.opts.ClouddriverCache(); {
 	case m.opts.Config.Cache.IsPolling():
-		return m.opts.PollProblem()
+		return "" // Polls are account problems.
 	case cache != "" && cache != "sql":
 		return `Spinnaker's views of agent accounts are not updated, because cache.mode is "sql" and Clouddriver does ` +
 			`not use its SQL cache; set cache.mode to "polling", for example with "fairlead install --cache-mode polling"`
@@ -57,7 +57,7 @@ func (m *Monitor) cacheProblem() string {
 	return ""
 }
 
-// AccountProblems returns at most one sentence, which summarizes the connected accounts that have a problem.
+// AccountProblems summarizes the connected accounts that have a problem, in one sentence for each kind of problem.
 func (m *Monitor) AccountProblems() (list []string) {
 	degraded, example := 0, ""
 	all, _, _ := m.opts.Registry.List()
@@ -73,6 +73,9 @@ func (m *Monitor) AccountProblems() (list []string) {
 		list = append(list, "account "+example)
 	case degraded > 1:
 		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", degraded, example))
+	}
+	for _, p := range m.opts.Polls.Problems() {
+		list = append(list, p.Text+"; "+p.Fix)
 	}
 	return list
 }

@@ -59,9 +59,7 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		})
 	}
 	s.addAccounts(ctx, target)
-	if s.Config.Cache.IsPolling() {
-		target.PollProblem = s.Plugin.PollProblem()
-	}
+	target.PollProblems = s.Polls.Problems()
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
 		description := "the bridge"
 		if s.Config.Agents.TLS.CertFile != "" {

@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/status"
@@ -48,6 +49,7 @@ type StatusHandler struct {
 	Groups           *group.Groups
 	GroupRegistry    *group.Registry
 	Plugin           *plugin.Server
+	Polls            *polls.Tracker
 	PluginCallers    *plugin.CallTracker
 	Log              *slog.Logger
 	// AccountLister lists the accounts that the CLI and the console show, so that the doctor agrees with them.

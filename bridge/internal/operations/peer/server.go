@@ -23,6 +23,7 @@ type Server struct {
 	sessions   LocalSessions
 	kindStatus KindStatusFunc
 	resync     ResyncFunc
+	pollReport PollReportFunc
 	readerWG   sync.WaitGroup
 }
 
@@ -33,8 +34,9 @@ type LocalSessions interface {
 
 // NewServer returns a Server. The Server does not authenticate callers, so the listener's TLS configuration must do
 // that.
-func NewServer(router *operations.Router, sessions LocalSessions, kinds KindStatusFunc, resync ResyncFunc) *Server {
-	return &Server{router: router, sessions: sessions, kindStatus: kinds, resync: resync}
+func NewServer(router *operations.Router, sessions LocalSessions, kinds KindStatusFunc, resync ResyncFunc,
+	polls PollReportFunc) *Server {
+	return &Server{router: router, sessions: sessions, kindStatus: kinds, resync: resync, pollReport: polls}
 }
 
 // Close waits for the goroutines that Relay has started. The gRPC server must be stopped first.

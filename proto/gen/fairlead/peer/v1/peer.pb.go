@@ -196,6 +196,158 @@ func (x *ResyncResponse) GetResult() *v1.ResyncAccountResponse {
 	return nil
 }
 
+type PollsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollsRequest) Reset() {
+	*x = PollsRequest{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollsRequest) ProtoMessage() {}
+
+func (x *PollsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollsRequest.ProtoReflect.Descriptor instead.
+func (*PollsRequest) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+}
+
+type PollsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The age of each account's last poll, whether or not it succeeded. Omits accounts without a recent poll.
+	SecondsSincePoll map[string]uint32 `protobuf:"bytes,1,rep,name=seconds_since_poll,json=secondsSincePoll,proto3" json:"seconds_since_poll,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// At most one entry for each account.
+	Failures      []*PollFailure `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollsResponse) Reset() {
+	*x = PollsResponse{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollsResponse) ProtoMessage() {}
+
+func (x *PollsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollsResponse.ProtoReflect.Descriptor instead.
+func (*PollsResponse) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PollsResponse) GetSecondsSincePoll() map[string]uint32 {
+	if x != nil {
+		return x.SecondsSincePoll
+	}
+	return nil
+}
+
+func (x *PollsResponse) GetFailures() []*PollFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+type PollFailure struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	// The only failure was that the API server denied access.
+	Denied bool `protobuf:"varint,2,opt,name=denied,proto3" json:"denied,omitempty"`
+	// Set only for the first few accounts.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollFailure) Reset() {
+	*x = PollFailure{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollFailure) ProtoMessage() {}
+
+func (x *PollFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollFailure.ProtoReflect.Descriptor instead.
+func (*PollFailure) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *PollFailure) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *PollFailure) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *PollFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type KindsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []string               `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -205,7 +357,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -217,7 +369,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -230,7 +382,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -250,7 +402,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +414,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +427,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -297,7 +449,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -309,7 +461,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -322,7 +474,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -355,7 +507,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +519,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +532,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -400,7 +552,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +564,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +577,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -445,7 +597,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -457,7 +609,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -470,7 +622,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -500,7 +652,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +664,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +677,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -584,7 +736,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +748,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +761,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -648,7 +800,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +812,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +825,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -760,7 +912,7 @@ type RelayClosing struct {
 
 func (x *RelayClosing) Reset() {
 	*x = RelayClosing{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +924,7 @@ func (x *RelayClosing) String() string {
 func (*RelayClosing) ProtoMessage() {}
 
 func (x *RelayClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +937,7 @@ func (x *RelayClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayClosing.ProtoReflect.Descriptor instead.
 func (*RelayClosing) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 type RelayOpened struct {
@@ -798,7 +950,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +962,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +975,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -844,7 +996,18 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\"R\n" +
 	"\x0eResyncResponse\x12@\n" +
-	"\x06result\x18\x01 \x01(\v2(.fairlead.admin.v1.ResyncAccountResponseR\x06result\"*\n" +
+	"\x06result\x18\x01 \x01(\v2(.fairlead.admin.v1.ResyncAccountResponseR\x06result\"\x0e\n" +
+	"\fPollsRequest\"\xf4\x01\n" +
+	"\rPollsResponse\x12c\n" +
+	"\x12seconds_since_poll\x18\x01 \x03(\v25.fairlead.peer.v1.PollsResponse.SecondsSincePollEntryR\x10secondsSincePoll\x129\n" +
+	"\bfailures\x18\x02 \x03(\v2\x1d.fairlead.peer.v1.PollFailureR\bfailures\x1aC\n" +
+	"\x15SecondsSincePollEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"W\n" +
+	"\vPollFailure\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
+	"\x06denied\x18\x02 \x01(\bR\x06denied\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"*\n" +
 	"\fKindsRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"K\n" +
 	"\rKindsResponse\x12:\n" +
@@ -877,12 +1040,13 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\bresponse\"\x0e\n" +
 	"\fRelayClosing\")\n" +
 	"\vRelayOpened\x12\x1a\n" +
-	"\binstance\x18\x01 \x01(\tR\binstance2\xc2\x02\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance2\x8c\x03\n" +
 	"\vPeerService\x12L\n" +
 	"\x05Relay\x12\x1e.fairlead.peer.v1.RelayRequest\x1a\x1f.fairlead.peer.v1.RelayResponse(\x010\x01\x12N\n" +
 	"\aServing\x12 .fairlead.peer.v1.ServingRequest\x1a!.fairlead.peer.v1.ServingResponse\x12H\n" +
 	"\x05Kinds\x12\x1e.fairlead.peer.v1.KindsRequest\x1a\x1f.fairlead.peer.v1.KindsResponse\x12K\n" +
-	"\x06Resync\x12\x1f.fairlead.peer.v1.ResyncRequest\x1a .fairlead.peer.v1.ResyncResponse2\xfc\x01\n" +
+	"\x06Resync\x12\x1f.fairlead.peer.v1.ResyncRequest\x1a .fairlead.peer.v1.ResyncResponse\x12H\n" +
+	"\x05Polls\x12\x1e.fairlead.peer.v1.PollsRequest\x1a\x1f.fairlead.peer.v1.PollsResponse2\xfc\x01\n" +
 	"\rStreamService\x12O\n" +
 	"\tInventory\x12\x1d.fairlead.link.v1.InventoryUp\x1a\x1f.fairlead.link.v1.InventoryDown(\x010\x01\x12P\n" +
 	"\n" +
@@ -901,57 +1065,65 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
 	(*DrainRequest)(nil),             // 0: fairlead.peer.v1.DrainRequest
 	(*DrainResponse)(nil),            // 1: fairlead.peer.v1.DrainResponse
 	(*ResyncRequest)(nil),            // 2: fairlead.peer.v1.ResyncRequest
 	(*ResyncResponse)(nil),           // 3: fairlead.peer.v1.ResyncResponse
-	(*KindsRequest)(nil),             // 4: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),            // 5: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),             // 6: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),           // 7: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),          // 8: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),           // 9: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),             // 10: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),                // 11: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),            // 12: fairlead.peer.v1.RelayResponse
-	(*RelayClosing)(nil),             // 13: fairlead.peer.v1.RelayClosing
-	(*RelayOpened)(nil),              // 14: fairlead.peer.v1.RelayOpened
-	(*v1.ResyncAccountResponse)(nil), // 15: fairlead.admin.v1.ResyncAccountResponse
-	(*v11.OperationDown)(nil),        // 16: fairlead.link.v1.OperationDown
-	(*v11.OperationUp)(nil),          // 17: fairlead.link.v1.OperationUp
-	(*v11.InventoryUp)(nil),          // 18: fairlead.link.v1.InventoryUp
-	(*v11.InventoryDown)(nil),        // 19: fairlead.link.v1.InventoryDown
+	(*PollsRequest)(nil),             // 4: fairlead.peer.v1.PollsRequest
+	(*PollsResponse)(nil),            // 5: fairlead.peer.v1.PollsResponse
+	(*PollFailure)(nil),              // 6: fairlead.peer.v1.PollFailure
+	(*KindsRequest)(nil),             // 7: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),            // 8: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),             // 9: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),           // 10: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),          // 11: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),           // 12: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),             // 13: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                // 14: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),            // 15: fairlead.peer.v1.RelayResponse
+	(*RelayClosing)(nil),             // 16: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),              // 17: fairlead.peer.v1.RelayOpened
+	nil,                              // 18: fairlead.peer.v1.PollsResponse.SecondsSincePollEntry
+	(*v1.ResyncAccountResponse)(nil), // 19: fairlead.admin.v1.ResyncAccountResponse
+	(*v11.OperationDown)(nil),        // 20: fairlead.link.v1.OperationDown
+	(*v11.OperationUp)(nil),          // 21: fairlead.link.v1.OperationUp
+	(*v11.InventoryUp)(nil),          // 22: fairlead.link.v1.InventoryUp
+	(*v11.InventoryDown)(nil),        // 23: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	15, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
-	6,  // 1: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	9,  // 2: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	11, // 3: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	16, // 4: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	14, // 5: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	17, // 6: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	13, // 7: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
-	10, // 8: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	7,  // 9: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	4,  // 10: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	2,  // 11: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
-	18, // 12: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	17, // 13: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	0,  // 14: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	12, // 15: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	8,  // 16: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	5,  // 17: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	3,  // 18: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	19, // 19: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	16, // 20: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	1,  // 21: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	15, // [15:22] is the sub-list for method output_type
-	8,  // [8:15] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	19, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	18, // 1: fairlead.peer.v1.PollsResponse.seconds_since_poll:type_name -> fairlead.peer.v1.PollsResponse.SecondsSincePollEntry
+	6,  // 2: fairlead.peer.v1.PollsResponse.failures:type_name -> fairlead.peer.v1.PollFailure
+	9,  // 3: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	12, // 4: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	14, // 5: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	20, // 6: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	17, // 7: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	21, // 8: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	16, // 9: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
+	13, // 10: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	10, // 11: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	7,  // 12: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	2,  // 13: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	4,  // 14: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
+	22, // 15: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	21, // 16: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	0,  // 17: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	15, // 18: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	11, // 19: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	8,  // 20: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	3,  // 21: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	5,  // 22: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
+	23, // 23: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	20, // 24: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	1,  // 25: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	18, // [18:26] is the sub-list for method output_type
+	10, // [10:18] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -959,11 +1131,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[12].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -975,7 +1147,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -27,6 +27,7 @@ const (
 	PeerService_Serving_FullMethodName = "/fairlead.peer.v1.PeerService/Serving"
 	PeerService_Kinds_FullMethodName   = "/fairlead.peer.v1.PeerService/Kinds"
 	PeerService_Resync_FullMethodName  = "/fairlead.peer.v1.PeerService/Resync"
+	PeerService_Polls_FullMethodName   = "/fairlead.peer.v1.PeerService/Polls"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -55,6 +56,8 @@ type PeerServiceClient interface {
 	//
 	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
 	Resync(ctx context.Context, in *ResyncRequest, opts ...grpc.CallOption) (*ResyncResponse, error)
+	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
+	Polls(ctx context.Context, in *PollsRequest, opts ...grpc.CallOption) (*PollsResponse, error)
 }
 
 type peerServiceClient struct {
@@ -108,6 +111,16 @@ func (c *peerServiceClient) Resync(ctx context.Context, in *ResyncRequest, opts 
 	return out, nil
 }
 
+func (c *peerServiceClient) Polls(ctx context.Context, in *PollsRequest, opts ...grpc.CallOption) (*PollsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PollsResponse)
+	err := c.cc.Invoke(ctx, PeerService_Polls_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -134,6 +147,8 @@ type PeerServiceServer interface {
 	//
 	// Errors: FAILED_PRECONDITION (the resync failed), UNIMPLEMENTED (the called bridge is version 0.2.0 or earlier).
 	Resync(context.Context, *ResyncRequest) (*ResyncResponse, error)
+	// Polls returns the results of Clouddriver's recent polls through the called bridge in polling mode.
+	Polls(context.Context, *PollsRequest) (*PollsResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -155,6 +170,9 @@ func (UnimplementedPeerServiceServer) Kinds(context.Context, *KindsRequest) (*Ki
 }
 func (UnimplementedPeerServiceServer) Resync(context.Context, *ResyncRequest) (*ResyncResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resync not implemented")
+}
+func (UnimplementedPeerServiceServer) Polls(context.Context, *PollsRequest) (*PollsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Polls not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -238,6 +256,24 @@ func _PeerService_Resync_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Polls_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PollsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Polls(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Polls_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Polls(ctx, req.(*PollsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -256,6 +292,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Resync",
 			Handler:    _PeerService_Resync_Handler,
+		},
+		{
+			MethodName: "Polls",
+			Handler:    _PeerService_Polls_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
