@@ -41,7 +41,7 @@ type AuditFilter struct {
 // AuditEntries lists the audit log entries that match f, newest first. The query uses the primary key, or the index
 // at_idx if MaxAge is set.
 func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, error) {
-	conditions, args := f.Search.conditions()
+	conditions, args := f.Search.conditions(s.isPostgres())
 	if f.BeforeID != 0 {
 		conditions, args = conditions+" AND id < ?", append(args, f.BeforeID)
 	}

@@ -42,6 +42,7 @@ func TestStore_WithRealServer(t *testing.T) {
 		"every method has valid SQL":                                        testEveryMethod,
 		"an upsert can have a key twice":                                    testRepeatedKeys,
 		"a NUL byte does not fail a batch":                                  testNULInBatch,
+		"the audit search ignores the case of any letter":                   testAuditSearchIgnoresCase,
 		"digests survive foreign rows":                                      testDigests,
 		"an account is in one wave at a time":                               testWaveClaims,
 		"freezes expire and replace each other":                             testFreezes,
