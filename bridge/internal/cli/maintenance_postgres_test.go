@@ -164,6 +164,13 @@ spec:
 		expectOutput(t, "uninstall --tables --yes", 0, "No Fairlead data remains")
 	})
 
+	t.Run("the upgrade check rejects a schema that bridges would reject", func(t *testing.T) {
+		d := server.NewDatabase(t)
+		d.Exec(t, "CREATE SCHEMA wrong")
+		expectOutput(t, "upgrade check "+bridgeConfigFlag(t, d.DSN+"&currentSchema=wrong"), cmdutil.ExitCheckFailed,
+			"cannot migrate", "currentSchema")
+	})
+
 	t.Run("a schema that the user's search path selects", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		d.Exec(t, "ALTER SCHEMA public RENAME TO spin; ALTER DATABASE "+d.Name+" SET search_path = spin")

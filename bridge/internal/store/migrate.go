@@ -32,8 +32,7 @@ func (s *Store) Migrate(ctx context.Context) error {
 		return err
 	}
 	if s.isPostgres() {
-		// Agents that enroll with tables in the wrong schema would have to enroll again after the correction.
-		if err := s.checkPostgresSchema(ctx); err != nil {
+		if err := s.checkSchemaBeforeMigration(ctx); err != nil {
 			return err
 		}
 		return s.migrate(ctx, files)
@@ -179,8 +178,8 @@ const redisCacheFix = "if Clouddriver keeps its cache in Redis, set cache.mode t
 // WaitForTemplates waits until Clouddriver has created and fully migrated the templates of its cache tables.
 func (s *Store) WaitForTemplates(ctx context.Context) error {
 	return s.retryUntilReady(ctx,
-		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts; if it has started, set "+
-			"database.dsn to its jdbcUrl; "+redisCacheFix+")",
+		"Clouddriver's cats_v1 template tables (created when Clouddriver first starts; if it has started, move the "+
+			"fairlead_* tables to its database and set database.dsn to its jdbcUrl; "+redisCacheFix+")",
 		s.checkTemplates)
 }
 
@@ -188,7 +187,11 @@ func (s *Store) WaitForTemplates(ctx context.Context) error {
 // which cache tables are created.
 func (s *Store) checkTemplates(ctx context.Context) error {
 	if s.isPostgres() {
-		if err := s.checkPostgresSchema(ctx); err != nil {
+		layout, err := s.readSchemaLayout(ctx)
+		if err != nil {
+			return err
+		}
+		if err := layout.checkTemplates(); err != nil {
 			return err
 		}
 	}

@@ -3,9 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -36,23 +34,6 @@ func (s *Store) checkPostgresTemplates(ctx context.Context) error {
 		err = templateNotReadyError(linkTemplateTable)
 	}
 	return err
-}
-
-// checkPostgresSchema returns an error if Clouddriver's tables are only in other schemas of the database.
-func (s *Store) checkPostgresSchema(ctx context.Context) error {
-	var current string
-	if err := s.db.QueryRowContext(ctx, `SELECT current_schema()`).Scan(&current); err != nil {
-		return err
-	}
-	schemas, err := collectStrings(s.db.QueryContext(ctx,
-		`SELECT schemaname FROM pg_tables WHERE tablename = ? ORDER BY 1`, rowTemplateTable))
-	if err != nil || len(schemas) == 0 || slices.Contains(schemas, current) {
-		return err
-	}
-	return settingError{
-		fmt.Errorf("%w: the bridge uses the schema %s, but Clouddriver's tables are in %s", ErrNoTable, current,
-			strings.Join(schemas, " and ")),
-		"set currentSchema in database.dsn as in Clouddriver's jdbcUrl"}
 }
 
 // lockPostgresMigrations takes an advisory lock that belongs to a transaction, which a connection pooler keeps on one

@@ -77,8 +77,9 @@ const PostgresSchemaPrivilegeFix = "as a database administrator, run GRANT USAGE
 	"<user>, and make the user the owner of any fairlead_* tables"
 
 // PostgresPrivilegeFix is the advice for a PostgreSQL user that lacks privileges in SQL mode.
-const PostgresPrivilegeFix = "set database.user to Clouddriver's sql.connectionPools.default.user, or run " +
-	"GRANT <Clouddriver's user> TO <the bridge's user>; Clouddriver's user needs USAGE and CREATE on the schema"
+const PostgresPrivilegeFix = "as a database administrator, run GRANT <Clouddriver's user> TO <the bridge's user>, " +
+	"where Clouddriver's user is sql.connectionPools.default.user and has USAGE and CREATE on the schema; or set " +
+	"database.user to that user, and make it the owner of any fairlead_* tables"
 
 // withPostgresFix adds the fix to an error that only an administrator can resolve.
 func withPostgresFix(err error) error {

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
@@ -14,12 +13,16 @@ import (
 // PendingMigrations returns the migrations that this binary would run, in order. If the database's schema is newer than
 // this binary supports, it returns no files and sets newer to the schema version.
 func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer int64, err error) {
-	if newer, err = s.newerSchemaVersion(ctx); err != nil || newer > 0 {
-		return nil, newer, err
-	}
+	// A query alone could find the table in a later schema of PostgreSQL's search path, which Migrate does not use.
+	exists, err := s.tableExists(ctx, schemaVersionTable)
 	var stored int64
-	err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaVersionTable).Scan(&stored)
-	if err != nil && !IsNoTable(err) && !errors.Is(err, sql.ErrNoRows) {
+	if exists {
+		if newer, err = s.newerSchemaVersion(ctx); err != nil || newer > 0 {
+			return nil, newer, withPostgresFix(err)
+		}
+		err = s.db.QueryRowContext(ctx, "SELECT COALESCE(MAX(version_id), 0) FROM "+schemaVersionTable).Scan(&stored)
+	}
+	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read the schema version: %w", err)
 	}
 	all, err := fs.Glob(migrations, s.migrationDir()+"/*.sql")
@@ -51,6 +54,13 @@ func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err 
 	}
 	const denied = "the database user is missing privileges: "
 	if s.isPostgres() {
+		layout, err := s.readSchemaLayout(ctx)
+		if err != nil {
+			return "", "", err
+		}
+		if problem, fix, found := SplitFix(layout.checkMigration()); found {
+			return strings.TrimPrefix(problem, ErrNoTable.Error()+": "), fix, nil
+		}
 		missing, err := s.missingPrivileges(ctx)
 		missing = slices.DeleteFunc(missing, func(p string) bool { return strings.Contains(p, " on cats_v1_") })
 		if err != nil || len(missing) == 0 {
