@@ -37,6 +37,8 @@ type cacheSettings struct {
 
 func (c cacheSettings) isPolling() bool { return c.mode == config.CacheModePolling }
 
+func (c cacheSettings) wasPolling() bool { return c.installedMode == config.CacheModePolling }
+
 // cacheKind returns where Clouddriver keeps its cache. It accepts a nil receiver.
 func (c *springConfig) cacheKind() cacheKind {
 	switch {

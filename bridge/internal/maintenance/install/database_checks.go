@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // databases returns the databases that the URLs of Clouddriver's default pool and migration user name, in that order.
@@ -78,6 +78,9 @@ func (p *plan) checkDatabase() error {
 		p.warn("Clouddriver uses %s, but --database-dsn names %s. Unless both are the same database, Spinnaker will "+
 			"not show data from agents.", clouddriver[0], location)
 	}
+	if location.Product == dsn.PostgreSQL {
+		p.addPostgresPrivilegeSteps(location)
+	}
 	return p.checkDatabaseHost(location)
 }
 
@@ -92,12 +95,15 @@ func (p *plan) checkDatabaseMove(selected dsn.Location) error {
 	case installed.Product != selected.Product:
 		p.warn("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
 			"CA and no tokens or groups, and every agent must join again.", installed, selected.Product)
+	case differsOnlyInSchema(installed, selected):
+		p.addAdministratorStep("Just before you apply the changes, move the fairlead_* tables, which hold the CA, to "+
+			"the new schema", store.MoveTablesSQL(schemaName(installed), schemaName(selected)))
 	case !installed.IsSameDatabase(selected):
 		p.prerequisites = append(p.prerequisites, Step{Description: "Unless both are the same database, copy the " +
 			"fairlead_* tables from " + installed.String() + " to " + selected.String() + " just before you " +
 			"apply the changes. Without these tables, every agent must join again"})
 	case p.cache.isPolling() || p.DatabaseDSN != "" || len(clouddriver) == 0 || p.isClouddriverDatabase(installed):
-	case p.cache.installedMode == config.CacheModePolling:
+	case p.cache.wasPolling():
 		return invalidOptionf("SQL mode needs Clouddriver's database, which is %s, but the installed bridge keeps its "+
 			"tables in %s; pass Clouddriver's jdbcUrl as --database-dsn, and copy the fairlead_* tables to that database",
 			clouddriver[0], installed)
