@@ -169,7 +169,7 @@ func postgresGateStep() Step {
 		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
 		Test: &GoTest{
 			Packages: []string{"./integration/mainjob", "./bridge/internal/store"},
-			Run:      "^(TestStore_WithRealServer|TestMainJob_.*)$",
+			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|MainJob)_)",
 		},
 	}
 }
