@@ -49,13 +49,15 @@ var listenPorts = []listenPort{
 type outboundConnection struct {
 	from, to string
 	port     int
+	// alternative is shown below the arrow of a bridge's connection.
+	alternative string
 }
 
 var outboundConnections = []outboundConnection{
-	{agentProgram, "API servers", 0},
-	{agentProgram, "secret stores, cloud APIs", 0},
-	{bridgeProgram, "MySQL", 3306},
-	{bridgeProgram, "Fiat", 7003},
+	{agentProgram, "API servers", 0, ""},
+	{agentProgram, "secret stores, cloud APIs", 0, ""},
+	{bridgeProgram, "MySQL", 3306, "or PostgreSQL :5432"},
+	{bridgeProgram, "Fiat", 7003, ""},
 }
 
 func TestPorts_MatchManifests(t *testing.T) {
@@ -213,6 +215,9 @@ path { stroke: var(--line); stroke-width: 1.5; fill: none; marker-end: url(#head
 		}
 		drawText(&svg, "", "end", diagramWidth-margin, y-8, to)
 		drawArrow(&svg, bridgeRight, diagramWidth-margin, y, "", 0)
+		if d.alternative != "" {
+			drawText(&svg, "how", "end", diagramWidth-margin, y+15, d.alternative)
+		}
 	}
 	svg.WriteString("</svg>\n")
 	return svg.String()
