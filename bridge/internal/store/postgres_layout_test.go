@@ -123,7 +123,7 @@ func testPollingInstallationsShareDatabase(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// testPollingUserMovesToSQLMode runs the statements for both ways to SQL mode: with the old user, and with Clouddriver's.
+// testPollingUserMovesToSQLMode runs the statements for a move with the old user, and with Clouddriver's.
 func testPollingUserMovesToSQLMode(t *testing.T, d *storetest.DB) {
 	clouddriver := openConfigured(t, d.RestrictedDSN(t), "")
 	must.NoError(t, clouddriver.EnsureTables(t.Context(), "cats_v1_applications"))

@@ -21,7 +21,7 @@ func differsOnlyInSchema(a, b dsn.Location) bool {
 	return !isSame && a.IsSameDatabase(b)
 }
 
-// schemaName returns the name that a location's schema has in the catalog. A search path ignores case, except in quotes.
+// schemaName returns the catalog's name for a location's schema. A search path ignores case, except in quotes.
 func schemaName(location dsn.Location) string {
 	if name, isQuoted := strings.CutPrefix(location.Schema, `"`); isQuoted {
 		return strings.ReplaceAll(strings.TrimSuffix(name, `"`), `""`, `"`)

@@ -25,7 +25,8 @@ func TestPostgres_ListsStatementsForTheAdministrator(t *testing.T) {
 			store.MoveTablesSQL("own", "spin") + ";" + grant},
 	} {
 		t.Run(name, func(t *testing.T) {
-			options := Options{BasePath: base, CacheMode: c.mode, DatabaseDSN: c.dsn, DatabasePasswordFile: passwordFile(t)}
+			options := Options{BasePath: base, CacheMode: c.mode, DatabaseDSN: c.dsn,
+				DatabasePasswordFile: passwordFile(t)}
 			if c.installedMode != "" {
 				installed := options
 				installed.CacheMode, installed.DatabaseDSN = c.installedMode, c.installedDSN
