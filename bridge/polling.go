@@ -6,15 +6,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // newPollTracker creates the tracker of Clouddriver's polls. In SQL mode, it is not run and only exports zeros.
 func (b *Bridge) newPollTracker() *polls.Tracker {
 	return polls.NewTracker(polls.Options{
-		ExpectedAccounts: b.listPolledAccounts,
-		QueryPeers:       b.peerClient.Polls,
-		Metrics:          b.metricsRegistry,
-		Log:              b.log,
+		ListAccounts: b.listPollableAccounts,
+		QueryPeers:   b.peerClient.Polls,
+		Metrics:      b.metricsRegistry,
+		Log:          b.log,
 	})
 }
 
@@ -34,21 +35,24 @@ func (b *Bridge) pollSkipReason(name string) string {
 	return b.accountRegistry.PauseReason(name)
 }
 
-// listPolledAccounts returns the accounts that Clouddriver should be polling now.
-func (b *Bridge) listPolledAccounts() (names []string) {
+// listPollableAccounts returns the accounts that can be polled now, and whether each has kinds to poll.
+func (b *Bridge) listPollableAccounts() map[string]bool {
 	all, _, _ := b.accountRegistry.List()
+	pollable := make(map[string]bool, len(all))
 	for _, a := range all {
-		name, kinds := a.Declaration.GetName(), a.Declaration.GetKinds()
-		if b.pollSkipReason(name) == "" && (len(kinds) == 0 || slices.ContainsFunc(kinds, isCommonlyPolled)) {
-			names = append(names, name)
+		if name := a.Declaration.GetName(); b.pollSkipReason(name) == "" {
+			pollable[name] = allowsDefaultKind(a.Declaration)
 		}
 	}
-	return names
+	return pollable
 }
 
-// isCommonlyPolled reports whether Clouddriver polls a kind by default. It sends no list for an account that allows
-// only other kinds, such as ConfigMaps.
-func isCommonlyPolled(kind string) bool {
-	return slices.ContainsFunc([]cats.Type{"daemonSet", "deployment", "ingress", "pod", "replicaSet", "service",
-		"statefulSet"}, cats.ParseType(kind).Equal)
+// allowsDefaultKind reports whether an account allows a kind that Clouddriver polls by default. Clouddriver sends no
+// list for an account that allows only other kinds, such as ConfigMaps.
+func allowsDefaultKind(a *linkv1.Account) bool {
+	return slices.ContainsFunc(cats.DefaultTypes(), func(t cats.Type) bool {
+		isThisKind := func(kind string) bool { return t.Equal(cats.ParseType(kind)) }
+		return (len(a.GetKinds()) == 0 || slices.ContainsFunc(a.GetKinds(), isThisKind)) &&
+			!slices.ContainsFunc(a.GetOmitKinds(), isThisKind)
+	})
 }

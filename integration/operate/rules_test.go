@@ -47,8 +47,8 @@ func scenarios() map[string]ruleScenario {
 			`fairlead_bridge_agents_outdated{instance="b",served="no"} 1x30`},
 		"FairleadAgentsFlapping": {`fairlead_bridge_sessions_ended_total{instance="b",code="drained"} 0+20x30`,
 			`fairlead_bridge_sessions_ended_total{instance="b",code="lost"} 0+2x30`},
-		// A single failure is counted for five minutes.
-		"FairleadPollsFailing": {`fairlead_bridge_poll_problem_accounts{instance="b",problem="failed"} 0x5 1x5 0x20`,
+		// A failure that no poll repeats is counted for ten minutes.
+		"FairleadPollsFailing": {`fairlead_bridge_poll_problem_accounts{instance="b",problem="failed"} 0x5 1x10 0x15`,
 			`fairlead_bridge_poll_problem_accounts{instance="b",problem="missing"} 2x30`},
 		"FairleadCacheBehind": {`fairlead_bridge_cache_queue_oldest_seconds{instance="b"} 1x30`,
 			`fairlead_bridge_cache_queue_oldest_seconds{instance="b"} 31+60x30`},

@@ -88,9 +88,9 @@ groups:
       description: "A load balancer or the network is closing connections, or agents are restarting."
       runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/runbooks/FairleadAgentsFlapping.md
   - alert: FairleadPollsFailing
-    # Every bridge counts the polls of all bridges. A single failure is counted for five minutes.
+    # Every bridge counts the polls of all bridges. A failure that no poll repeats is counted for ten minutes.
     expr: max by (problem) (fairlead_bridge_poll_problem_accounts) > 0
-    for: 10m
+    for: 15m
     labels: {severity: warning}
     annotations:
       summary: "Clouddriver's polls of {{ $value }} accounts have the problem \"{{ $labels.problem }}\"."

@@ -288,11 +288,23 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	}
 	custom, missing := catalog.customResources(crdNames)
 	c.infoCollector.update(func() {
+		// Keep the kinds whose discovery failed, because they would otherwise leave Clouddriver's account.
+		for _, known := range c.infoCollector.customResources {
+			kind := known.GetKubernetesKind()
+			if i, found := slices.BinarySearchFunc(custom, kind, compareKindName); !found &&
+				catalog.failedGroups[apiGroupOf(cats.Type(kind))] {
+				custom = slices.Insert(custom, i, known)
+			}
+		}
 		c.infoCollector.customResources = custom
 		delete(c.infoCollector.pendingFields, "definitions")
 	})
 	// While CRDs are forbidden, their names are outdated, and a CRD that is not served was probably deleted.
 	return missing && !forbidden
+}
+
+func compareKindName(r *linkv1.CustomResource, kind string) int {
+	return strings.Compare(r.GetKubernetesKind(), kind)
 }
 
 // ensureInfoWatches starts the watches of namespace names and CRD names. A watch is not needed if the account's

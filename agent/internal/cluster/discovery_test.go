@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -222,5 +223,34 @@ func TestResolveKind_FollowsCRDWithLegacyDiscovery(t *testing.T) {
 	crd.apply()
 	if plural := resolve(); plural != crd.plural {
 		t.Errorf("the plural is %q", plural)
+	}
+}
+
+func TestClusterInfo_KeepsCustomKindWhileItsDiscoveryFails(t *testing.T) {
+	f, m := newProxiedFixture(t)
+	crd := newGadgetCRD(f)
+	crd.apply()
+	m.legacyDiscovery.Store(true)
+	f.cluster.timing.rediscoverInterval = 100 * time.Millisecond
+	f.run()
+	hasKind := func() (found bool) {
+		f.sink.withLock(func() {
+			found = slices.ContainsFunc(f.sink.facts.GetCustomResources(), func(c *customResource) bool {
+				return c.GetKubernetesKind() == string(crd.kind())
+			})
+		})
+		return found
+	}
+	f.eventually("the cluster info has the kind", hasKind)
+	var rejected atomic.Int32
+	m.rejectPaths(func(path string) bool {
+		return path == "/apis/"+crd.group()+"/v1" && rejected.Add(1) > 0
+	}, http.StatusServiceUnavailable, "")
+	for want := range int32(10) {
+		f.cluster.requestRediscovery()
+		f.eventually("discovery fails again", func() bool { return rejected.Load() > want })
+		if !hasKind() {
+			t.Fatal("the kind was removed from the cluster info")
+		}
 	}
 }

@@ -176,6 +176,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 			frozenGroupAttention(frozenGroups, failed["freezes"]),
 			unhealthyApplications,
 			cacheLagAttention(activity.GetMinutes()),
+			pollAttention(status.GetPollProblems()),
 		}, accountAttention(accounts, failed["accounts"])...),
 		AccountCount: len(accounts), HealthCounts: countByHealth(accounts, unhealthyApplications.Warning == ""),
 		ApplicationPatterns: applications.GetStatus().GetAccountPatterns(),

@@ -1,12 +1,15 @@
 package console_test
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
@@ -52,4 +55,27 @@ func TestPollingMode_PagesSayWhatTheyLack(t *testing.T) {
 	operator.expectPost("/console/accounts/prod-eu/pause", "", http.StatusOK, "Polling is paused.")
 	operator.expectGet("/console/", http.StatusOK, "Needs attention", "Polling mode", `!class="overview good"`)
 	operator.expectPost("/console/accounts/staging/release", "", http.StatusOK, "Account released.", "!rows deleted")
+}
+
+func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	c := bridgetest.NewConfig(t, d.DSN)
+	c.Cache.Mode = config.CacheModePolling
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	f.WaitForReady()
+	agent := f.ConnectAgent(bridgetest.NewHello("agent-1", "prod-eu"))
+	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
+		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: "etcd <b>timed</b> out"}
+	})
+	f.WaitFor("the account is connected", func() bool { return strings.Contains(f.Log(), "account attached") })
+	f.PollAsFakePlugin("prod-eu", "pod")
+
+	b := f.startBrowser(f.adminToken())
+	b.expectVisible("#poll-problems", "polls fail for account prod-eu", "etcd <b>timed</b> out")
+	b.expectVisible("#headline", "Needs attention")
+	b.inspect("polling-failed")
+	if problems := fmt.Sprint(f.PluginProblems()); !strings.Contains(problems, "polls fail for 1 account;") ||
+		strings.Contains(problems, "prod-eu") {
+		t.Errorf("Clouddriver's /health would show %s", problems)
+	}
 }

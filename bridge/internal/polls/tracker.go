@@ -1,12 +1,13 @@
 // Package polls tracks Clouddriver's polls in polling mode, and reports the accounts whose views are outdated.
 //
 // Any Clouddriver replica can poll an account, through any bridge. Each bridge therefore records its own polls and
-// periodically fetches the reports of the other bridges. Nothing is stored, so a bridge that has just started waits for
-// missingPollTimeout before it reports an account as not polled.
+// periodically merges the reports of the other bridges. For each list, the latest result on any bridge counts. Nothing
+// is stored, so a bridge that has just started waits for maxPollAge before it reports an account as not polled.
 package polls
 
 import (
 	"context"
+	"hash/fnv"
 	"log/slog"
 	"maps"
 	"sync"
@@ -19,17 +20,13 @@ import (
 )
 
 const (
-	// failureTTL ends the report of a failure that no poll repeats, for example because its namespace was deleted, or
-	// because the account is now polled through another bridge.
-	failureTTL = 5 * time.Minute
-	// missingPollTimeout is how long an account can go without a poll. It is twice Clouddriver's default timeout for a
-	// caching agent, after which another replica takes over.
-	missingPollTimeout = 10 * time.Minute
+	// maxPollAge is how long an account can go without a poll. It is twice Clouddriver's default timeout for a caching
+	// agent, after which another replica takes over. A failure that no poll repeats, for example because its namespace
+	// was deleted, expires after the same time. An account is therefore never between the two problems.
+	maxPollAge = 10 * time.Minute
 	// refreshInterval is how often the reports of the other bridges are fetched.
 	refreshInterval = 15 * time.Second
-	// maxReasonRunes and maxFailuresPerAccount limit what is kept for each account.
-	maxReasonRunes        = 300
-	maxFailuresPerAccount = 4
+	maxReasonRunes  = 300
 )
 
 // Outcome is how a list ended. The values are labels of the metric polls_total.
@@ -59,10 +56,10 @@ type Result struct {
 
 // Options configures a Tracker.
 type Options struct {
-	// ExpectedAccounts returns the accounts that Clouddriver should be polling now.
-	ExpectedAccounts func() []string
-	// QueryPeers returns the reports of the other bridges that respond.
-	QueryPeers func(context.Context) []*peerv1.PollsResponse
+	// ListAccounts returns the accounts that can be polled now. The value is true if the account has kinds to poll.
+	ListAccounts func() map[string]bool
+	// QueryPeers returns the reports of the other bridges, and the names of the bridges that did not respond.
+	QueryPeers func(context.Context) (reports []*peerv1.PollsResponse, unreachable []string)
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -76,26 +73,18 @@ type Tracker struct {
 	mu sync.Mutex
 	// polledAt holds each account's last poll through this bridge.
 	polledAt map[string]time.Time
-	// failures holds the failures on this bridge by account and list.
-	failures map[string]map[string]failure
-	// peerFailures holds the failures in the last reports of the other bridges.
-	peerFailures []*peerv1.PollFailure
-	// waitingSince has an entry for each expected account: its last poll through any bridge, or when it became expected.
+	// results holds, by account, the lists that have failed on any bridge.
+	results map[string]listResults
+	// waitingSince has an entry for each account with kinds to poll: its last poll through any bridge, or when it
+	// became ready to be polled.
 	waitingSince map[string]time.Time
+	// unreachablePeers names the bridges that did not respond to the last query.
+	unreachablePeers []string
 }
-
-type failure struct {
-	reason string
-	denied bool
-	at     time.Time
-}
-
-func (f failure) isExpired() bool { return time.Since(f.at) > failureTTL }
 
 // NewTracker returns a Tracker that knows only this bridge's polls until Run is called.
 func NewTracker(opts Options) *Tracker {
-	t := &Tracker{opts: opts, polledAt: map[string]time.Time{}, failures: map[string]map[string]failure{},
-		waitingSince: map[string]time.Time{}}
+	t := &Tracker{opts: opts, polledAt: map[string]time.Time{}, results: map[string]listResults{}}
 	t.registerMetrics()
 	return t
 }
@@ -105,64 +94,34 @@ func (t *Tracker) Record(r Result) {
 	t.total.WithLabelValues(string(r.Outcome)).Inc()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !r.IsCRDList && r.Outcome != Skipped {
-		t.polledAt[r.Account] = time.Now()
-		t.notePollLocked(r.Account, time.Now())
+	if r.Outcome == Skipped {
+		delete(t.results, r.Account)
+		return
 	}
-	switch {
-	case r.Outcome == Skipped:
-		delete(t.failures, r.Account)
-	// An account that is limited to namespaces cannot list CRDs, and does not need to.
-	case r.Outcome == Succeeded, r.Outcome == Denied && r.IsCRDList:
-		delete(t.failures[r.Account], r.List)
-	default:
-		t.addFailureLocked(r)
+	added := listResult{outcome: r.Outcome, at: time.Now(), isLocal: true}
+	if !r.IsCRDList {
+		t.polledAt[r.Account] = added.at
+		t.notePollLocked(r.Account, added.at)
+	} else if r.Outcome == Denied {
+		added.outcome = Succeeded // An account that is limited to namespaces cannot list CRDs, and does not need to.
 	}
-}
-
-func (t *Tracker) addFailureLocked(r Result) {
-	added := failure{reason: truncate.Text(r.Reason, maxReasonRunes), denied: r.Outcome == Denied, at: time.Now()}
-	if worst, found := t.worstFailureLocked(r.Account); !found || worst.denied && !added.denied {
-		t.opts.Log.Warn("a poll of an account did not succeed", "account", r.Account, "outcome", r.Outcome,
-			"reason", added.reason)
-	}
-	lists := t.failures[r.Account]
-	if lists == nil {
-		lists = map[string]failure{}
-		t.failures[r.Account] = lists
-	}
-	if _, found := lists[r.List]; !found && len(lists) >= maxFailuresPerAccount {
-		// Replace the oldest entry, but never a failure with a denial.
-		oldest := ""
-		for list, f := range lists {
-			if (f.denied || !added.denied || f.isExpired()) && (oldest == "" || f.at.Before(lists[oldest].at)) {
-				oldest = list
-			}
-		}
-		if oldest == "" {
-			return
-		}
-		delete(lists, oldest)
-	}
-	lists[r.List] = added
-}
-
-// worstFailureLocked returns an account's latest failure on this bridge, or else its latest denial.
-func (t *Tracker) worstFailureLocked(account string) (worst failure, found bool) {
-	for _, f := range t.failures[account] {
-		if !f.isExpired() && (!found || worst.denied && !f.denied || worst.denied == f.denied && f.at.After(worst.at)) {
-			worst, found = f, true
+	if added.outcome != Succeeded {
+		added.reason = truncate.Text(r.Reason, maxReasonRunes)
+		if added.severity() > t.results[r.Account].worst().severity() {
+			t.opts.Log.Warn("a poll of an account did not succeed", "account", r.Account, "outcome", r.Outcome,
+				"reason", added.reason)
 		}
 	}
-	return worst, found
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(r.List)) // A hash never fails.
+	t.putLocked(r.Account, hash.Sum64(), added)
 }
 
-// IsFailing reports whether an account has a list on this bridge that failed for a reason other than a denial.
-func (t *Tracker) IsFailing(account string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	worst, found := t.worstFailureLocked(account)
-	return found && !worst.denied
+func (t *Tracker) putLocked(account string, list uint64, r listResult) {
+	if t.results[account] == nil && r.outcome != Succeeded {
+		t.results[account] = listResults{}
+	}
+	t.results[account].put(list, r)
 }
 
 func (t *Tracker) notePollLocked(account string, at time.Time) {
@@ -171,12 +130,20 @@ func (t *Tracker) notePollLocked(account string, at time.Time) {
 	}
 }
 
-// Run fetches the reports of the other bridges and expires old results until ctx is done.
+// IsFailing reports whether an account has a list that failed for a reason other than a denial.
+func (t *Tracker) IsFailing(account string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.results[account].worst().outcome == Failed
+}
+
+// Run merges the reports of the other bridges and expires old results until ctx is done.
 func (t *Tracker) Run(ctx context.Context) error {
 	ticker := time.NewTicker(refreshInterval)
 	defer ticker.Stop()
 	for {
-		t.refresh(t.opts.ExpectedAccounts(), t.opts.QueryPeers(ctx))
+		reports, unreachable := t.opts.QueryPeers(ctx)
+		t.refresh(t.opts.ListAccounts(), reports, unreachable)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -185,33 +152,25 @@ func (t *Tracker) Run(ctx context.Context) error {
 	}
 }
 
-func (t *Tracker) refresh(expected []string, reports []*peerv1.PollsResponse) {
+func (t *Tracker) refresh(accounts map[string]bool, reports []*peerv1.PollsResponse, unreachable []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now, previous := time.Now(), t.waitingSince
-	t.waitingSince = make(map[string]time.Time, len(expected))
-	for _, account := range expected {
-		since, found := previous[account]
-		if !found {
-			since = now
+	t.waitingSince, t.unreachablePeers = make(map[string]time.Time, len(accounts)), unreachable
+	for account, hasKinds := range accounts {
+		if since, found := previous[account]; hasKinds && found {
+			t.waitingSince[account] = since
+		} else if hasKinds {
+			t.waitingSince[account] = now
 		}
-		t.waitingSince[account] = since
 	}
-	t.peerFailures = nil
 	for _, report := range reports {
-		for account, seconds := range report.GetSecondsSincePoll() {
-			t.notePollLocked(account, now.Add(-time.Duration(seconds)*time.Second))
-		}
-		for _, f := range report.GetFailures() {
-			// A bridge that no longer polls a disconnected or paused account still has its last failure.
-			if _, found := t.waitingSince[f.GetAccount()]; found {
-				t.peerFailures = append(t.peerFailures, f)
-			}
-		}
+		t.mergeLocked(report, now)
 	}
-	maps.DeleteFunc(t.polledAt, func(_ string, at time.Time) bool { return now.Sub(at) > missingPollTimeout })
-	maps.DeleteFunc(t.failures, func(_ string, lists map[string]failure) bool {
-		maps.DeleteFunc(lists, func(_ string, f failure) bool { return f.isExpired() })
-		return len(lists) == 0
+	maps.DeleteFunc(t.polledAt, func(_ string, at time.Time) bool { return now.Sub(at) > maxPollAge })
+	maps.DeleteFunc(t.results, func(account string, lists listResults) bool {
+		maps.DeleteFunc(lists, func(_ uint64, r listResult) bool { return now.Sub(r.at) > maxPollAge })
+		_, canBePolled := accounts[account]
+		return len(lists) == 0 || !canBePolled
 	})
 }

@@ -32,17 +32,28 @@ func withFixture(t *testing.T, expected []string, test func(f *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
-		f := &fixture{t: t, peer: NewTracker(Options{Log: log}), registry: prometheus.NewRegistry()}
+		f := &fixture{t: t, registry: prometheus.NewRegistry()}
 		f.expected.Store(expected)
-		f.Tracker = NewTracker(Options{Log: log, Metrics: f.registry,
-			ExpectedAccounts: func() []string { return f.expected.Load().([]string) },
-			QueryPeers: func(context.Context) []*peerv1.PollsResponse {
+		listAccounts := func() map[string]bool {
+			accounts := map[string]bool{}
+			for _, name := range f.expected.Load().([]string) {
+				accounts[name] = name != "without-kinds"
+			}
+			return accounts
+		}
+		query := func(other **Tracker) func(context.Context) ([]*peerv1.PollsResponse, []string) {
+			return func(context.Context) ([]*peerv1.PollsResponse, []string) {
 				if f.isPeerDown.Load() {
-					return nil
+					return nil, []string{"bridge-b"}
 				}
-				return []*peerv1.PollsResponse{f.peer.Report()}
-			}})
+				return []*peerv1.PollsResponse{(*other).Report()}, nil
+			}
+		}
+		f.Tracker = NewTracker(Options{Log: log, Metrics: f.registry, ListAccounts: listAccounts,
+			QueryPeers: query(&f.peer)})
+		f.peer = NewTracker(Options{Log: log, ListAccounts: listAccounts, QueryPeers: query(&f.Tracker)})
 		go func() { _ = f.Run(t.Context()) }()
+		go func() { _ = f.peer.Run(t.Context()) }()
 		synctest.Wait()
 		test(f)
 	})
@@ -82,7 +93,7 @@ func result(account, list string, outcome Outcome) Result {
 }
 
 func TestFailure_LastsUntilTheSameListSucceeds(t *testing.T) {
-	withFixture(t, nil, func(f *fixture) {
+	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "pods", Denied))
 		f.Record(result("prod", "jobs", Succeeded))
 		f.expect("denied for account prod: pods denied")
@@ -93,27 +104,30 @@ func TestFailure_LastsUntilTheSameListSucceeds(t *testing.T) {
 		f.expect("fail for account dev", "denied for account prod: pods denied")
 		f.Record(result("dev", "", Skipped))
 		f.expect("denied for account prod")
-		time.Sleep(failureTTL + time.Second)
-		f.expect()
+		// The failure lasts until the account counts as not polled.
+		time.Sleep(maxPollAge - time.Second)
+		f.expect("denied for account prod")
+		time.Sleep(2 * refreshInterval)
+		f.expect("has not polled accounts dev, prod")
 	})
 }
 
 func TestFailure_IsNotHiddenByDenials(t *testing.T) {
-	withFixture(t, nil, func(f *fixture) {
+	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "pods", Failed))
-		for i := range 10 * maxFailuresPerAccount {
+		for i := range 10 * maxListsPerAccount {
 			time.Sleep(time.Second)
 			f.Record(result("prod", fmt.Sprint("namespace-", i), Denied))
 		}
 		f.expect("fail for account prod: pods failed")
-		if n := len(f.failures["prod"]); n != maxFailuresPerAccount || !f.IsFailing("prod") {
+		if n := len(f.results["prod"]); n != maxListsPerAccount || !f.IsFailing("prod") {
 			f.t.Errorf("%d lists are kept, and IsFailing is %v", n, f.IsFailing("prod"))
 		}
 	})
 }
 
 func TestCRDList_IsReportedUnlessDenied(t *testing.T) {
-	withFixture(t, nil, func(f *fixture) {
+	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "crds", Failed))
 		f.expect("fail for account prod: crds failed")
 		f.Record(result("prod", "crds", Denied))
@@ -122,8 +136,8 @@ func TestCRDList_IsReportedUnlessDenied(t *testing.T) {
 }
 
 func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
-	withFixture(t, []string{"local", "remote", "only-crds", "never"}, func(f *fixture) {
-		time.Sleep(missingPollTimeout - time.Minute)
+	withFixture(t, []string{"local", "remote", "only-crds", "never", "without-kinds"}, func(f *fixture) {
+		time.Sleep(maxPollAge - time.Minute)
 		f.expect()
 		f.Record(result("local", "pods", Succeeded))
 		f.Record(result("only-crds", "crds", Succeeded))
@@ -131,13 +145,19 @@ func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
 		time.Sleep(refreshInterval + time.Second)
 		f.isPeerDown.Store(true)
 		time.Sleep(time.Minute)
-		f.expect("has not polled accounts never, only-crds for 10 minutes")
+		f.expect("cannot reach all other bridges, and in ten minutes has seen no poll of accounts never, only-crds")
+		if p := f.Problems()[0]; !strings.Contains(p.Fix, "bridge-b") || !strings.HasSuffix(p.Summary, "of 2 accounts") {
+			f.t.Errorf("got %#v", p)
+		}
+		f.isPeerDown.Store(false)
+		time.Sleep(refreshInterval)
+		f.expect("has not polled accounts never, only-crds")
 		if got := f.gauges(); got != "denied=0 failed=0 missing=2" {
 			f.t.Errorf("the gauges are %s", got)
 		}
 		f.Record(result("never", "pods", Succeeded))
 		f.expect("has not polled account only-crds")
-		time.Sleep(missingPollTimeout + time.Second)
+		time.Sleep(maxPollAge + time.Second)
 		f.expect("accounts local, never, only-crds, remote")
 	})
 }
@@ -145,10 +165,10 @@ func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
 func TestMissingPoll_StartsOverAfterAReconnect(t *testing.T) {
 	withFixture(t, []string{"prod"}, func(f *fixture) {
 		f.expected.Store([]string{})
-		time.Sleep(2 * missingPollTimeout)
+		time.Sleep(2 * maxPollAge)
 		f.expect()
 		f.expected.Store([]string{"prod"})
-		time.Sleep(missingPollTimeout - time.Minute)
+		time.Sleep(maxPollAge - time.Minute)
 		f.expect()
 		time.Sleep(2 * time.Minute)
 		f.expect("has not polled account prod")
@@ -166,19 +186,38 @@ func TestFailure_OnAnotherBridgeIsReportedWhileTheAccountIsConnected(t *testing.
 	})
 }
 
+func TestFailure_EndsWithASuccessOnAnotherBridge(t *testing.T) {
+	withFixture(t, []string{"prod"}, func(f *fixture) {
+		f.Record(result("prod", "pods", Failed))
+		time.Sleep(refreshInterval + time.Second)
+		f.peer.Record(result("prod", "jobs", Succeeded))
+		time.Sleep(refreshInterval)
+		f.expect("fail for account prod")
+		f.peer.Record(result("prod", "pods", Succeeded))
+		time.Sleep(2 * refreshInterval)
+		f.expect()
+		if problems := f.peer.Problems(); len(problems) > 0 {
+			f.t.Errorf("the other bridge has the problems %q", problems)
+		}
+	})
+}
+
 func TestReport_StaysSmallInALargeOutage(t *testing.T) {
 	var names []string
+	reason := strings.Repeat("é", 1000)
 	for i := range 5000 {
 		names = append(names, fmt.Sprintf("cluster-%04d", i))
 	}
 	withFixture(t, names, func(f *fixture) {
 		for _, name := range names {
-			f.peer.Record(Result{Account: name, List: "pods", Outcome: Failed, Reason: strings.Repeat("é", 1000)})
+			for list := range maxListsPerAccount {
+				f.peer.Record(Result{Account: name, List: fmt.Sprint(list), Outcome: Failed, Reason: reason})
+			}
 		}
 		time.Sleep(refreshInterval + time.Second)
 		f.expect("5000 accounts, including cluster-0000, cluster-0001, cluster-0002, cluster-0003, cluster-0004 " +
 			"(cluster-0000: éé")
-		if size := proto.Size(f.peer.Report()); size > 256<<10 {
+		if size := proto.Size(f.peer.Report()); size > 1<<20 {
 			f.t.Errorf("the report has %d bytes", size)
 		}
 	})

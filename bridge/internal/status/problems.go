@@ -8,8 +8,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
-// Problems returns a human-readable sentence for each current problem.
-func (m *Monitor) Problems() []string { return append(m.BridgeProblems(), m.AccountProblems()...) }
+// Problems returns a human-readable sentence for each current problem. It omits the names and errors of polled
+// accounts, because Clouddriver's /health shows the sentences without authentication.
+func (m *Monitor) Problems() []string {
+	list := append(m.BridgeProblems(), m.AccountProblems()...)
+	for _, p := range m.opts.Polls.Problems() {
+		list = append(list, p.Summary+`; for details, run "fairlead status"`)
+	}
+	return list
+}
 
 // BridgeProblems returns the problems of the bridge and its dependencies.
 func (m *Monitor) BridgeProblems() (list []string) {
@@ -45,7 +52,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 func (m *Monitor) cacheProblem() string {
 	switch cache := m.opts.ClouddriverCache(); {
 	case m.opts.Config.Cache.IsPolling():
-		return "" // Polls are account problems.
+		return "" // Polls do not depend on this bridge alone, so their problems are listed separately.
 	case cache != "" && cache != "sql":
 		return `Spinnaker's views of agent accounts are not updated, because cache.mode is "sql" and Clouddriver does ` +
 			`not use its SQL cache; set cache.mode to "polling", for example with "fairlead install --cache-mode polling"`
@@ -57,7 +64,7 @@ func (m *Monitor) cacheProblem() string {
 	return ""
 }
 
-// AccountProblems summarizes the connected accounts that have a problem, in one sentence for each kind of problem.
+// AccountProblems returns at most one sentence, which summarizes the connected accounts that have a problem.
 func (m *Monitor) AccountProblems() (list []string) {
 	degraded, example := 0, ""
 	all, _, _ := m.opts.Registry.List()
@@ -73,9 +80,6 @@ func (m *Monitor) AccountProblems() (list []string) {
 		list = append(list, "account "+example)
 	case degraded > 1:
 		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", degraded, example))
-	}
-	for _, p := range m.opts.Polls.Problems() {
-		list = append(list, p.Text+"; "+p.Fix)
 	}
 	return list
 }

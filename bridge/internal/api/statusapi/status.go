@@ -71,15 +71,19 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 	if ready, reason := s.Monitor.Readiness(); !ready {
 		starting = []string{reason}
 	}
+	var pollProblems []string
+	for _, p := range s.Polls.Problems() {
+		pollProblems = append(pollProblems, p.String())
+	}
 	return connect.NewResponse(&adminv1.GetStatusResponse{
 		Version: s.Version, Bridge: s.Config.Name, Started: timestamppb.New(s.StartedAt), CaPin: s.Trust.Pin(),
-		Sessions: s.listSessions(), Problems: slices.Concat(bridgeProblems, s.Monitor.AccountProblems(), starting,
-			s.groupProblems(ctx)),
+		Sessions: s.listSessions(), Problems: slices.Concat(bridgeProblems, s.Monitor.AccountProblems(), pollProblems,
+			starting, s.groupProblems(ctx)),
 		RowsWritten: rows, LinksWritten: links, Operations: s.Runner.Count(),
 		AgentsAddress: s.Trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
 		Bridges: s.listBridges(slices.Concat(bridgeProblems, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
-		Release: s.Release, CacheMode: s.Config.Cache.Mode,
+		Release: s.Release, CacheMode: s.Config.Cache.Mode, PollProblems: pollProblems,
 	}), nil
 }
 

@@ -15,30 +15,34 @@ func (s *Server) Polls(context.Context, *peerv1.PollsRequest) (*peerv1.PollsResp
 	return s.pollReport(), nil
 }
 
-// Polls returns the poll reports of the other bridges. It omits bridges that do not respond.
-func (c *Client) Polls(ctx context.Context) (reports []*peerv1.PollsResponse) {
+// Polls returns the poll reports of the other bridges, and the sorted names of the bridges that did not respond.
+func (c *Client) Polls(ctx context.Context) (reports []*peerv1.PollsResponse, unreachable []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	var mu sync.Mutex
+	others := c.opts.Directory.OtherBridges()
+	responses := make([]*peerv1.PollsResponse, len(others))
 	var wg sync.WaitGroup
-	for _, b := range c.opts.Directory.OtherBridges() {
+	for i, b := range others {
 		if b.Address == "" {
 			continue
 		}
 		wg.Go(func() {
-			report, err := c.queryPolls(ctx, endpoint{b.Name, b.Address})
-			if err != nil {
+			var err error
+			if responses[i], err = c.queryPolls(ctx, endpoint{b.Name, b.Address}); err != nil {
 				c.opts.Log.Debug("failed to get the polls of a peer bridge", "bridge", b.Name, "address", b.Address,
 					"error", err)
-				return
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			reports = append(reports, report)
 		})
 	}
 	wg.Wait()
-	return reports
+	for i, response := range responses {
+		if response == nil {
+			unreachable = append(unreachable, others[i].Name)
+		} else {
+			reports = append(reports, response)
+		}
+	}
+	return reports, unreachable
 }
 
 func (c *Client) queryPolls(ctx context.Context, p endpoint) (*peerv1.PollsResponse, error) {

@@ -147,7 +147,9 @@ type GetStatusResponse struct {
 	// The release that the bridge was built from, which is the tag of its images. Unlike version, it has no build suffix.
 	Release string `protobuf:"bytes,17,opt,name=release,proto3" json:"release,omitempty"`
 	// The bridge's cache.mode: "sql" or "polling". Empty for bridges of 0.2.0 and earlier, which always use "sql".
-	CacheMode     string `protobuf:"bytes,18,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
+	CacheMode string `protobuf:"bytes,18,opt,name=cache_mode,json=cacheMode,proto3" json:"cache_mode,omitempty"`
+	// The entries of problems that are about Clouddriver's polls in polling mode.
+	PollProblems  []string `protobuf:"bytes,19,rep,name=poll_problems,json=pollProblems,proto3" json:"poll_problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -306,6 +308,13 @@ func (x *GetStatusResponse) GetCacheMode() string {
 		return x.CacheMode
 	}
 	return ""
+}
+
+func (x *GetStatusResponse) GetPollProblems() []string {
+	if x != nil {
+		return x.PollProblems
+	}
+	return nil
 }
 
 type Bridge struct {
@@ -11879,7 +11888,7 @@ var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xb1\x05\n" +
+	"\x10GetStatusRequest\"\xd6\x05\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06bridge\x18\x02 \x01(\tR\x06bridge\x124\n" +
@@ -11904,7 +11913,8 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x18agents_image_pull_secret\x18\x10 \x01(\tR\x15agentsImagePullSecret\x12\x18\n" +
 	"\arelease\x18\x11 \x01(\tR\arelease\x12\x1d\n" +
 	"\n" +
-	"cache_mode\x18\x12 \x01(\tR\tcacheMode\"\x88\x01\n" +
+	"cache_mode\x18\x12 \x01(\tR\tcacheMode\x12#\n" +
+	"\rpoll_problems\x18\x13 \x03(\tR\fpollProblems\"\x88\x01\n" +
 	"\x06Bridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +

@@ -235,9 +235,9 @@ func (*PollsRequest) Descriptor() ([]byte, []int) {
 type PollsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The age of each account's last poll, whether or not it succeeded. Omits accounts without a recent poll.
-	SecondsSincePoll map[string]uint32 `protobuf:"bytes,1,rep,name=seconds_since_poll,json=secondsSincePoll,proto3" json:"seconds_since_poll,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// At most one entry for each account.
-	Failures      []*PollFailure `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`
+	LastPollAgeMs map[string]int64 `protobuf:"bytes,1,rep,name=last_poll_age_ms,json=lastPollAgeMs,proto3" json:"last_poll_age_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The accounts with a list that has failed recently.
+	Accounts      []*AccountPolls `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,45 +272,42 @@ func (*PollsResponse) Descriptor() ([]byte, []int) {
 	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *PollsResponse) GetSecondsSincePoll() map[string]uint32 {
+func (x *PollsResponse) GetLastPollAgeMs() map[string]int64 {
 	if x != nil {
-		return x.SecondsSincePoll
+		return x.LastPollAgeMs
 	}
 	return nil
 }
 
-func (x *PollsResponse) GetFailures() []*PollFailure {
+func (x *PollsResponse) GetAccounts() []*AccountPolls {
 	if x != nil {
-		return x.Failures
+		return x.Accounts
 	}
 	return nil
 }
 
-type PollFailure struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// The only failure was that the API server denied access.
-	Denied bool `protobuf:"varint,2,opt,name=denied,proto3" json:"denied,omitempty"`
-	// Set only for the first few accounts.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+type AccountPolls struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Lists         []*PolledList          `protobuf:"bytes,2,rep,name=lists,proto3" json:"lists,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *PollFailure) Reset() {
-	*x = PollFailure{}
+func (x *AccountPolls) Reset() {
+	*x = AccountPolls{}
 	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *PollFailure) String() string {
+func (x *AccountPolls) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*PollFailure) ProtoMessage() {}
+func (*AccountPolls) ProtoMessage() {}
 
-func (x *PollFailure) ProtoReflect() protoreflect.Message {
+func (x *AccountPolls) ProtoReflect() protoreflect.Message {
 	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -322,26 +319,91 @@ func (x *PollFailure) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use PollFailure.ProtoReflect.Descriptor instead.
-func (*PollFailure) Descriptor() ([]byte, []int) {
+// Deprecated: Use AccountPolls.ProtoReflect.Descriptor instead.
+func (*AccountPolls) Descriptor() ([]byte, []int) {
 	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *PollFailure) GetAccount() string {
+func (x *AccountPolls) GetAccount() string {
 	if x != nil {
 		return x.Account
 	}
 	return ""
 }
 
-func (x *PollFailure) GetDenied() bool {
+func (x *AccountPolls) GetLists() []*PolledList {
 	if x != nil {
-		return x.Denied
+		return x.Lists
 	}
-	return false
+	return nil
 }
 
-func (x *PollFailure) GetReason() string {
+// PolledList is the latest result of a list that has failed on any bridge.
+type PolledList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the namespace and the kinds.
+	Hash uint64 `protobuf:"fixed64,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	// "succeeded", "denied" or "failed".
+	Outcome string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	AgeMs   int64  `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// Set only for the first few accounts.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolledList) Reset() {
+	*x = PolledList{}
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolledList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolledList) ProtoMessage() {}
+
+func (x *PolledList) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolledList.ProtoReflect.Descriptor instead.
+func (*PolledList) Descriptor() ([]byte, []int) {
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PolledList) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
+func (x *PolledList) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *PolledList) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *PolledList) GetReason() string {
 	if x != nil {
 		return x.Reason
 	}
@@ -357,7 +419,7 @@ type KindsRequest struct {
 
 func (x *KindsRequest) Reset() {
 	*x = KindsRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +431,7 @@ func (x *KindsRequest) String() string {
 func (*KindsRequest) ProtoMessage() {}
 
 func (x *KindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +444,7 @@ func (x *KindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsRequest.ProtoReflect.Descriptor instead.
 func (*KindsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KindsRequest) GetAccounts() []string {
@@ -402,7 +464,7 @@ type KindsResponse struct {
 
 func (x *KindsResponse) Reset() {
 	*x = KindsResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -414,7 +476,7 @@ func (x *KindsResponse) String() string {
 func (*KindsResponse) ProtoMessage() {}
 
 func (x *KindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -427,7 +489,7 @@ func (x *KindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindsResponse.ProtoReflect.Descriptor instead.
 func (*KindsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KindsResponse) GetAccounts() []*AccountKinds {
@@ -449,7 +511,7 @@ type AccountKinds struct {
 
 func (x *AccountKinds) Reset() {
 	*x = AccountKinds{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +523,7 @@ func (x *AccountKinds) String() string {
 func (*AccountKinds) ProtoMessage() {}
 
 func (x *AccountKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +536,7 @@ func (x *AccountKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountKinds.ProtoReflect.Descriptor instead.
 func (*AccountKinds) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccountKinds) GetAccount() string {
@@ -507,7 +569,7 @@ type ServingRequest struct {
 
 func (x *ServingRequest) Reset() {
 	*x = ServingRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +581,7 @@ func (x *ServingRequest) String() string {
 func (*ServingRequest) ProtoMessage() {}
 
 func (x *ServingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +594,7 @@ func (x *ServingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingRequest.ProtoReflect.Descriptor instead.
 func (*ServingRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ServingRequest) GetAccounts() []string {
@@ -552,7 +614,7 @@ type ServingResponse struct {
 
 func (x *ServingResponse) Reset() {
 	*x = ServingResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +626,7 @@ func (x *ServingResponse) String() string {
 func (*ServingResponse) ProtoMessage() {}
 
 func (x *ServingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +639,7 @@ func (x *ServingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingResponse.ProtoReflect.Descriptor instead.
 func (*ServingResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ServingResponse) GetSessions() []*ServingSession {
@@ -597,7 +659,7 @@ type ServingSession struct {
 
 func (x *ServingSession) Reset() {
 	*x = ServingSession{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +671,7 @@ func (x *ServingSession) String() string {
 func (*ServingSession) ProtoMessage() {}
 
 func (x *ServingSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +684,7 @@ func (x *ServingSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSession.ProtoReflect.Descriptor instead.
 func (*ServingSession) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ServingSession) GetAccount() string {
@@ -652,7 +714,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +726,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +739,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelayRequest) GetRequest() isRelayRequest_Request {
@@ -736,7 +798,7 @@ type OpenRelay struct {
 
 func (x *OpenRelay) Reset() {
 	*x = OpenRelay{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +810,7 @@ func (x *OpenRelay) String() string {
 func (*OpenRelay) ProtoMessage() {}
 
 func (x *OpenRelay) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +823,7 @@ func (x *OpenRelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRelay.ProtoReflect.Descriptor instead.
 func (*OpenRelay) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OpenRelay) GetSession() string {
@@ -800,7 +862,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +874,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +887,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RelayResponse) GetResponse() isRelayResponse_Response {
@@ -912,7 +974,7 @@ type RelayClosing struct {
 
 func (x *RelayClosing) Reset() {
 	*x = RelayClosing{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +986,7 @@ func (x *RelayClosing) String() string {
 func (*RelayClosing) ProtoMessage() {}
 
 func (x *RelayClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +999,7 @@ func (x *RelayClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayClosing.ProtoReflect.Descriptor instead.
 func (*RelayClosing) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 type RelayOpened struct {
@@ -950,7 +1012,7 @@ type RelayOpened struct {
 
 func (x *RelayOpened) Reset() {
 	*x = RelayOpened{}
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1024,7 @@ func (x *RelayOpened) String() string {
 func (*RelayOpened) ProtoMessage() {}
 
 func (x *RelayOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_fairlead_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1037,7 @@ func (x *RelayOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpened.ProtoReflect.Descriptor instead.
 func (*RelayOpened) Descriptor() ([]byte, []int) {
-	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RelayOpened) GetInstance() string {
@@ -997,17 +1059,22 @@ const file_fairlead_peer_v1_peer_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\"R\n" +
 	"\x0eResyncResponse\x12@\n" +
 	"\x06result\x18\x01 \x01(\v2(.fairlead.admin.v1.ResyncAccountResponseR\x06result\"\x0e\n" +
-	"\fPollsRequest\"\xf4\x01\n" +
-	"\rPollsResponse\x12c\n" +
-	"\x12seconds_since_poll\x18\x01 \x03(\v25.fairlead.peer.v1.PollsResponse.SecondsSincePollEntryR\x10secondsSincePoll\x129\n" +
-	"\bfailures\x18\x02 \x03(\v2\x1d.fairlead.peer.v1.PollFailureR\bfailures\x1aC\n" +
-	"\x15SecondsSincePollEntry\x12\x10\n" +
+	"\fPollsRequest\"\xea\x01\n" +
+	"\rPollsResponse\x12[\n" +
+	"\x10last_poll_age_ms\x18\x01 \x03(\v22.fairlead.peer.v1.PollsResponse.LastPollAgeMsEntryR\rlastPollAgeMs\x12:\n" +
+	"\baccounts\x18\x02 \x03(\v2\x1e.fairlead.peer.v1.AccountPollsR\baccounts\x1a@\n" +
+	"\x12LastPollAgeMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"W\n" +
-	"\vPollFailure\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
-	"\x06denied\x18\x02 \x01(\bR\x06denied\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"*\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\\\n" +
+	"\fAccountPolls\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x122\n" +
+	"\x05lists\x18\x02 \x03(\v2\x1c.fairlead.peer.v1.PolledListR\x05lists\"i\n" +
+	"\n" +
+	"PolledList\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\x06R\x04hash\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"*\n" +
 	"\fKindsRequest\x12\x1a\n" +
 	"\baccounts\x18\x01 \x03(\tR\baccounts\"K\n" +
 	"\rKindsResponse\x12:\n" +
@@ -1065,7 +1132,7 @@ func file_fairlead_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_fairlead_peer_v1_peer_proto_rawDescData
 }
 
-var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_fairlead_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_fairlead_peer_v1_peer_proto_goTypes = []any{
 	(*DrainRequest)(nil),             // 0: fairlead.peer.v1.DrainRequest
 	(*DrainResponse)(nil),            // 1: fairlead.peer.v1.DrainResponse
@@ -1073,57 +1140,59 @@ var file_fairlead_peer_v1_peer_proto_goTypes = []any{
 	(*ResyncResponse)(nil),           // 3: fairlead.peer.v1.ResyncResponse
 	(*PollsRequest)(nil),             // 4: fairlead.peer.v1.PollsRequest
 	(*PollsResponse)(nil),            // 5: fairlead.peer.v1.PollsResponse
-	(*PollFailure)(nil),              // 6: fairlead.peer.v1.PollFailure
-	(*KindsRequest)(nil),             // 7: fairlead.peer.v1.KindsRequest
-	(*KindsResponse)(nil),            // 8: fairlead.peer.v1.KindsResponse
-	(*AccountKinds)(nil),             // 9: fairlead.peer.v1.AccountKinds
-	(*ServingRequest)(nil),           // 10: fairlead.peer.v1.ServingRequest
-	(*ServingResponse)(nil),          // 11: fairlead.peer.v1.ServingResponse
-	(*ServingSession)(nil),           // 12: fairlead.peer.v1.ServingSession
-	(*RelayRequest)(nil),             // 13: fairlead.peer.v1.RelayRequest
-	(*OpenRelay)(nil),                // 14: fairlead.peer.v1.OpenRelay
-	(*RelayResponse)(nil),            // 15: fairlead.peer.v1.RelayResponse
-	(*RelayClosing)(nil),             // 16: fairlead.peer.v1.RelayClosing
-	(*RelayOpened)(nil),              // 17: fairlead.peer.v1.RelayOpened
-	nil,                              // 18: fairlead.peer.v1.PollsResponse.SecondsSincePollEntry
-	(*v1.ResyncAccountResponse)(nil), // 19: fairlead.admin.v1.ResyncAccountResponse
-	(*v11.OperationDown)(nil),        // 20: fairlead.link.v1.OperationDown
-	(*v11.OperationUp)(nil),          // 21: fairlead.link.v1.OperationUp
-	(*v11.InventoryUp)(nil),          // 22: fairlead.link.v1.InventoryUp
-	(*v11.InventoryDown)(nil),        // 23: fairlead.link.v1.InventoryDown
+	(*AccountPolls)(nil),             // 6: fairlead.peer.v1.AccountPolls
+	(*PolledList)(nil),               // 7: fairlead.peer.v1.PolledList
+	(*KindsRequest)(nil),             // 8: fairlead.peer.v1.KindsRequest
+	(*KindsResponse)(nil),            // 9: fairlead.peer.v1.KindsResponse
+	(*AccountKinds)(nil),             // 10: fairlead.peer.v1.AccountKinds
+	(*ServingRequest)(nil),           // 11: fairlead.peer.v1.ServingRequest
+	(*ServingResponse)(nil),          // 12: fairlead.peer.v1.ServingResponse
+	(*ServingSession)(nil),           // 13: fairlead.peer.v1.ServingSession
+	(*RelayRequest)(nil),             // 14: fairlead.peer.v1.RelayRequest
+	(*OpenRelay)(nil),                // 15: fairlead.peer.v1.OpenRelay
+	(*RelayResponse)(nil),            // 16: fairlead.peer.v1.RelayResponse
+	(*RelayClosing)(nil),             // 17: fairlead.peer.v1.RelayClosing
+	(*RelayOpened)(nil),              // 18: fairlead.peer.v1.RelayOpened
+	nil,                              // 19: fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	(*v1.ResyncAccountResponse)(nil), // 20: fairlead.admin.v1.ResyncAccountResponse
+	(*v11.OperationDown)(nil),        // 21: fairlead.link.v1.OperationDown
+	(*v11.OperationUp)(nil),          // 22: fairlead.link.v1.OperationUp
+	(*v11.InventoryUp)(nil),          // 23: fairlead.link.v1.InventoryUp
+	(*v11.InventoryDown)(nil),        // 24: fairlead.link.v1.InventoryDown
 }
 var file_fairlead_peer_v1_peer_proto_depIdxs = []int32{
-	19, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
-	18, // 1: fairlead.peer.v1.PollsResponse.seconds_since_poll:type_name -> fairlead.peer.v1.PollsResponse.SecondsSincePollEntry
-	6,  // 2: fairlead.peer.v1.PollsResponse.failures:type_name -> fairlead.peer.v1.PollFailure
-	9,  // 3: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
-	12, // 4: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
-	14, // 5: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
-	20, // 6: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
-	17, // 7: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
-	21, // 8: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
-	16, // 9: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
-	13, // 10: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
-	10, // 11: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
-	7,  // 12: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
-	2,  // 13: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
-	4,  // 14: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
-	22, // 15: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
-	21, // 16: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
-	0,  // 17: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
-	15, // 18: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
-	11, // 19: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
-	8,  // 20: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
-	3,  // 21: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
-	5,  // 22: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
-	23, // 23: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
-	20, // 24: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
-	1,  // 25: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
-	18, // [18:26] is the sub-list for method output_type
-	10, // [10:18] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	20, // 0: fairlead.peer.v1.ResyncResponse.result:type_name -> fairlead.admin.v1.ResyncAccountResponse
+	19, // 1: fairlead.peer.v1.PollsResponse.last_poll_age_ms:type_name -> fairlead.peer.v1.PollsResponse.LastPollAgeMsEntry
+	6,  // 2: fairlead.peer.v1.PollsResponse.accounts:type_name -> fairlead.peer.v1.AccountPolls
+	7,  // 3: fairlead.peer.v1.AccountPolls.lists:type_name -> fairlead.peer.v1.PolledList
+	10, // 4: fairlead.peer.v1.KindsResponse.accounts:type_name -> fairlead.peer.v1.AccountKinds
+	13, // 5: fairlead.peer.v1.ServingResponse.sessions:type_name -> fairlead.peer.v1.ServingSession
+	15, // 6: fairlead.peer.v1.RelayRequest.open:type_name -> fairlead.peer.v1.OpenRelay
+	21, // 7: fairlead.peer.v1.RelayRequest.frame:type_name -> fairlead.link.v1.OperationDown
+	18, // 8: fairlead.peer.v1.RelayResponse.opened:type_name -> fairlead.peer.v1.RelayOpened
+	22, // 9: fairlead.peer.v1.RelayResponse.frame:type_name -> fairlead.link.v1.OperationUp
+	17, // 10: fairlead.peer.v1.RelayResponse.closing:type_name -> fairlead.peer.v1.RelayClosing
+	14, // 11: fairlead.peer.v1.PeerService.Relay:input_type -> fairlead.peer.v1.RelayRequest
+	11, // 12: fairlead.peer.v1.PeerService.Serving:input_type -> fairlead.peer.v1.ServingRequest
+	8,  // 13: fairlead.peer.v1.PeerService.Kinds:input_type -> fairlead.peer.v1.KindsRequest
+	2,  // 14: fairlead.peer.v1.PeerService.Resync:input_type -> fairlead.peer.v1.ResyncRequest
+	4,  // 15: fairlead.peer.v1.PeerService.Polls:input_type -> fairlead.peer.v1.PollsRequest
+	23, // 16: fairlead.peer.v1.StreamService.Inventory:input_type -> fairlead.link.v1.InventoryUp
+	22, // 17: fairlead.peer.v1.StreamService.Operations:input_type -> fairlead.link.v1.OperationUp
+	0,  // 18: fairlead.peer.v1.StreamService.Drain:input_type -> fairlead.peer.v1.DrainRequest
+	16, // 19: fairlead.peer.v1.PeerService.Relay:output_type -> fairlead.peer.v1.RelayResponse
+	12, // 20: fairlead.peer.v1.PeerService.Serving:output_type -> fairlead.peer.v1.ServingResponse
+	9,  // 21: fairlead.peer.v1.PeerService.Kinds:output_type -> fairlead.peer.v1.KindsResponse
+	3,  // 22: fairlead.peer.v1.PeerService.Resync:output_type -> fairlead.peer.v1.ResyncResponse
+	5,  // 23: fairlead.peer.v1.PeerService.Polls:output_type -> fairlead.peer.v1.PollsResponse
+	24, // 24: fairlead.peer.v1.StreamService.Inventory:output_type -> fairlead.link.v1.InventoryDown
+	21, // 25: fairlead.peer.v1.StreamService.Operations:output_type -> fairlead.link.v1.OperationDown
+	1,  // 26: fairlead.peer.v1.StreamService.Drain:output_type -> fairlead.peer.v1.DrainResponse
+	19, // [19:27] is the sub-list for method output_type
+	11, // [11:19] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_peer_v1_peer_proto_init() }
@@ -1131,11 +1200,11 @@ func file_fairlead_peer_v1_peer_proto_init() {
 	if File_fairlead_peer_v1_peer_proto != nil {
 		return
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{
 		(*RelayRequest_Open)(nil),
 		(*RelayRequest_Frame)(nil),
 	}
-	file_fairlead_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{
+	file_fairlead_peer_v1_peer_proto_msgTypes[16].OneofWrappers = []any{
 		(*RelayResponse_Opened)(nil),
 		(*RelayResponse_Frame)(nil),
 		(*RelayResponse_Returned)(nil),
@@ -1147,7 +1216,7 @@ func file_fairlead_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_peer_v1_peer_proto_rawDesc), len(file_fairlead_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
