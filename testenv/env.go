@@ -27,6 +27,8 @@ type Env struct {
 	// Clouddrivers lists all Clouddrivers, starting with Clouddriver. Clouddrivers[n] uses Bridges[n].
 	Clouddrivers []Clouddriver `json:"clouddrivers"`
 	MySQL        MySQLServer   `json:"mysql"`
+	// CacheRedis is the HOST:PORT of Clouddriver's Redis server. It is empty unless Options.Cache is RedisCache.
+	CacheRedis string `json:"cacheRedis,omitempty"`
 	// Orca is nil in an environment without one.
 	Orca *Orca `json:"orca,omitempty"`
 	// Gate is nil in an environment without one.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,22 +54,28 @@ func pingRedis(ctx context.Context, address string) error {
 
 // callRedis sends an inline command, and returns an error unless the first line of the reply is wantReply.
 func callRedis(ctx context.Context, address, command, wantReply string) error {
+	reply, err := queryRedis(ctx, address, command)
+	if err == nil && reply != wantReply {
+		err = fmt.Errorf("redis at %s replied %q", address, reply)
+	}
+	return err
+}
+
+// queryRedis sends an inline command, and returns the first line of the reply.
+func queryRedis(ctx context.Context, address, command string) (string, error) {
 	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer func() { _ = connection.Close() }()
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := connection.SetDeadline(deadline); err != nil {
-			return err
+			return "", err
 		}
 	}
 	if _, err := connection.Write([]byte(command + "\r\n")); err != nil {
-		return err
+		return "", err
 	}
 	line, err := bufio.NewReader(connection).ReadString('\n')
-	if err == nil && line != wantReply+"\r\n" {
-		err = fmt.Errorf("redis at %s replied %q", address, line)
-	}
-	return err
+	return strings.TrimSuffix(line, "\r\n"), err
 }

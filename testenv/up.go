@@ -152,6 +152,7 @@ func newLauncher(options Options) (*launcher, error) {
 		if u.cacheRedisPort, err = freePort(); err != nil {
 			return nil, err
 		}
+		u.env.CacheRedis = loopback(u.cacheRedisPort)
 	}
 	for n := range options.Clouddrivers {
 		port, err := freePort()

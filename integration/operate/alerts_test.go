@@ -46,6 +46,9 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 		}
 	}
 	for _, rule := range p.rules {
+		if rule.Name() == pollsAlert {
+			continue // This environment is in SQL mode. TestMonitoring_DetectsDeniedPolls produces the fault.
+		}
 		if !slices.ContainsFunc(timings, func(r alertTiming) bool { return r.alert == rule.Name() }) {
 			t.Errorf("no fault was produced for %s", rule.Name())
 		}

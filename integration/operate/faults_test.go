@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -269,26 +268,12 @@ func (s *fixture) checkConnected(ctx context.Context) error {
 
 // setPodAccess gives an account either all permissions or none on pods, and restarts its agent to force a relist.
 func (s *fixture) setPodAccess(ctx context.Context, allowed bool) {
-	rbac := s.kube().RbacV1()
 	role := "cluster-admin"
 	if !allowed {
-		role = "without-pods"
-		_, err := rbac.ClusterRoles().Create(ctx, &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: role},
-			Rules: []rbacv1.PolicyRule{
-				{APIGroups: []string{"apps", "batch", "networking.k8s.io", "apiextensions.k8s.io"},
-					Resources: []string{"*"}, Verbs: []string{"*"}},
-				{APIGroups: []string{""}, Resources: []string{"services", "namespaces"}, Verbs: []string{"*"}},
-				{NonResourceURLs: []string{"*"}, Verbs: []string{"*"}},
-			}}, metav1.CreateOptions{})
-		must.NoError(s.t, err)
+		role = roleWithoutPods
+		s.createRoleWithoutPods(ctx)
 	}
-	must.NoError(s.t, rbac.ClusterRoleBindings().Delete(ctx, vaultAccount, metav1.DeleteOptions{}))
-	_, err := rbac.ClusterRoleBindings().Create(ctx,
-		&rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: vaultAccount},
-			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
-			Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: vaultAccount,
-				Namespace: metav1.NamespaceSystem}}}, metav1.CreateOptions{})
-	must.NoError(s.t, err)
+	s.bindRole(ctx, vaultAccount, role)
 	must.NoError(s.t, s.Restart(ctx, "agent", 1, false))
 	must.NoError(s.t, testenv.Wait(ctx, s.checkConnected))
 }

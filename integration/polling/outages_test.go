@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -49,14 +48,9 @@ func (f *fixture) testBridgeDown(t *testing.T) {
 // failed polls with a message.
 func (f *fixture) expectViewsSurvivePolls(ctx context.Context, t *testing.T, replicas int, message string) {
 	t.Helper()
-	countFailures := func() int {
-		log, err := os.ReadFile(f.env.Clouddriver.Log)
-		must.NoError(t, err)
-		return strings.Count(string(log), message)
-	}
-	want := countFailures() + 6
+	want := f.countInLog(t, message) + 6
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		failures := countFailures()
+		failures := f.countInLog(t, message)
 		views, err := f.Views(ctx)
 		must.NoError(t, err)
 		must.NoError(t, scenario.Running(replicas)(views))
@@ -67,31 +61,10 @@ func (f *fixture) expectViewsSurvivePolls(ctx context.Context, t *testing.T, rep
 	}))
 }
 
-func (f *fixture) testMoveToSQL(t *testing.T) {
-	ctx := must.Context(t, 8*time.Minute)
-	file := filepath.Join(f.env.Dir(), "bridge-0", "fairlead-bridge.yml")
-	config, err := os.ReadFile(file)
+// countInLog returns how often Clouddriver has logged a message.
+func (f *fixture) countInLog(t *testing.T, message string) int {
+	t.Helper()
+	log, err := os.ReadFile(f.env.Clouddriver.Log)
 	must.NoError(t, err)
-	must.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(config), "mode: polling", "mode: sql", 1)), 0o600))
-	must.NoError(t, f.env.Restart(ctx, "bridge", 0, false))
-	// Until Clouddriver follows, the bridge reports the mismatch.
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if problems := f.status(ctx, t).GetProblems(); !strings.Contains(fmt.Sprint(problems), `set cache.mode to "polling"`) {
-			return fmt.Errorf("the problems are %q", problems)
-		}
-		return nil
-	}))
-
-	must.NoError(t, f.env.MoveToSQLCache(ctx))
-	_, _, err = f.AwaitViews(ctx, scenario.Running(2))
-	must.NoError(t, err)
-	f.scaleAndAwaitViews(ctx, t, 1)
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		// Check only the bridge's own problems, because an earlier subtest leaves a stopped rollout.
-		status := f.status(ctx, t)
-		if problems := status.GetBridges()[0].GetProblems(); status.GetRowsWritten() == 0 || len(problems) > 0 {
-			return fmt.Errorf("the bridge wrote %d rows and has the problems %q", status.GetRowsWritten(), problems)
-		}
-		return nil
-	}))
+	return strings.Count(string(log), message)
 }

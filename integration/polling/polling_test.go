@@ -21,6 +21,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
+// namespace holds the applications of all tests.
+const namespace = "shop"
+
 // fixture is an environment whose first cluster has both an agent account and a built-in account.
 type fixture struct {
 	*scenario.Application
@@ -43,20 +46,18 @@ func TestMainJob_OnRedis(t *testing.T) {
 			t.Run("a paused account keeps its views", f.testPause)
 			t.Run("a stopped bridge does not empty the views", f.testBridgeDown)
 			t.Run("a delete reaches the views", f.testDelete)
-			t.Run("agents keep running during a move to the SQL cache", f.testMoveToSQL)
+			t.Run("a bridge in SQL mode reports the Redis cache", f.testModeMismatch)
+			t.Run("the documented move to SQL mode leaves no polled rows", f.testMoveToSQL)
 		})
 	}
 }
 
 func newFixture(t *testing.T, version string) *fixture {
-	const namespace = "shop"
 	options := testenv.Options{
 		Clouddriver: version, Cache: testenv.RedisCache, Cluster: testenv.EmbeddedCluster, Stock: true,
 		Configure: func(config map[string]any) {
-			config["redis"].(map[string]any)["poll"] = map[string]any{"intervalSeconds": 4, "errorIntervalSeconds": 4}
-			// A poll of the built-in account runs kubectl once for each namespace.
-			stock := config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)
-			stock["namespaces"] = []any{namespace}
+			config["redis"].(map[string]any)["poll"] = shortPolls()
+			limitStockAccount(config)
 		},
 	}
 	scenario.AddFleet(&options)
@@ -70,6 +71,18 @@ func newFixture(t *testing.T, version string) *fixture {
 	}}
 	must.NoError(t, f.EnsureNamespace(t.Context()))
 	return f
+}
+
+// shortPolls returns the settings of Clouddriver's scheduler. The timeout limits how long the lock of a stopped
+// Clouddriver delays the next poll.
+func shortPolls() map[string]any {
+	return map[string]any{"intervalSeconds": 4, "errorIntervalSeconds": 4, "timeoutSeconds": 60}
+}
+
+// limitStockAccount limits the built-in account to one namespace, because a poll runs kubectl for each namespace.
+func limitStockAccount(config map[string]any) {
+	stock := config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)
+	stock["namespaces"] = []any{namespace}
 }
 
 func (f *fixture) testDeploy(t *testing.T) {
