@@ -37,6 +37,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -88,6 +89,7 @@ type Bridge struct {
 	// pluginCallTracker tracks the calls that Clouddriver's plugin makes to pluginServer.
 	pluginCallTracker *plugin.CallTracker
 	pollTracker       *polls.Tracker
+	cacheProber       *cacheprobe.Prober
 	adminServer       *admin.Server
 	metricsRegistry   *prometheus.Registry
 	// agentMetrics holds the metrics that agents have sent.
@@ -153,6 +155,7 @@ func (b *Bridge) build() (err error) {
 	}, b.log)
 	b.buildGroups()
 	b.pollTracker = b.newPollTracker()
+	b.cacheProber = b.newCacheProber()
 	b.buildMonitoring()
 	if b.pluginServer, err = b.newPluginServer(); err != nil {
 		return err

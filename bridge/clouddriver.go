@@ -16,6 +16,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		RemoteAuth:    b.pluginRemoteAuth(),
 		Accounts:      b.groups,
 		Polling:       b.pluginPolling(),
+		CacheProber:   b.cacheProber,
 		Runner:        b.groupRunner(),
 		Groups:        b.groups,
 		HealthChecker: b.groups,

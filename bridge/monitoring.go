@@ -1,6 +1,8 @@
 package bridge
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/metrics"
 	"github.com/fairlead/fairlead/bridge/internal/status"
 )
@@ -20,12 +22,23 @@ func (b *Bridge) buildMonitoring() {
 		Groups:          b.groups,
 		PluginCallers:   b.pluginCallTracker,
 		Polls:           b.pollTracker,
+		CacheProber:     b.cacheProber,
 		IsConfigInvalid: b.configWatcher.IsInvalid,
 		MetricsErr:      b.metricsServer.ListenErr,
 		// The plugin server is created after the monitor.
 		ClouddriverCache: func() string { return b.pluginServer.SelfCheck().GetCache() },
 		Log:              b.log,
 	})
+}
+
+// newCacheProber creates the check that Clouddriver reads the bridge's database. It runs only in SQL mode.
+func (b *Bridge) newCacheProber() *cacheprobe.Prober {
+	database := "the database " + b.store.Address()
+	if location, ok := dsn.Locate(b.cfg.Database.DSN); ok {
+		database = location.String()
+	}
+	return cacheprobe.New(cacheprobe.Options{Store: b.store, TableNamespace: b.cfg.Cache.TableNamespace,
+		Database: database, Log: b.log})
 }
 
 // registerMetrics registers the collectors that span several components.

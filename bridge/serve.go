@@ -84,6 +84,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.peerClient.Run(componentCtx) })
 	if b.cfg.Cache.IsPolling() {
 		group.Go(func() error { return b.pollTracker.Run(componentCtx) })
+	} else {
+		group.Go(func() error { return b.cacheProber.Run(componentCtx) })
 	}
 	if peers != nil {
 		group.Go(func() error { return b.servePeers(componentCtx, peers) })

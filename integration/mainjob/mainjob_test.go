@@ -41,6 +41,8 @@ func TestMainJob_ThroughClouddriver(t *testing.T) {
 			must.NoError(t, err)
 			_, err = scenario.AwaitFinding(ctx, env, "plugin-self-check", "ok")
 			must.NoError(t, err)
+			_, err = scenario.AwaitFinding(must.Context(t, 2*time.Minute), env, "database-shared", "ok")
+			must.NoError(t, err)
 
 			if version == newest {
 				t.Run("second deploy makes a new version of the ConfigMap",
@@ -51,6 +53,9 @@ func TestMainJob_ThroughClouddriver(t *testing.T) {
 				t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 			}
 		})
+	}
+	if matrix.Full() { // The bridge reports the problem only after two minutes.
+		t.Run("bridge on another database", func(t *testing.T) { testOtherDatabase(t, newest) })
 	}
 }
 

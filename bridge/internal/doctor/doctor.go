@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
@@ -110,6 +111,9 @@ type PluginStatus struct {
 	IsRemote bool
 	// SelfCheck is the result of the plugin's startup checks, or nil if no plugin has reported it.
 	SelfCheck *clouddriverv1.SelfCheck
+	// CacheProbe is whether Clouddriver finds the bridge's cache rows. CacheProbeMismatch is the text if it does not.
+	CacheProbe         cacheprobe.State
+	CacheProbeMismatch string
 }
 
 // AgentStatus describes whether the version of an agent is current and supported.
@@ -203,7 +207,7 @@ func CheckNames() (names []string) {
 
 func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
-		groupChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
+		cacheProbeChecks(), groupChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

@@ -37,8 +37,13 @@ func checkSameDatabase(env *checkInput, consequence string) []Finding {
 	p := env.mergedProfile()
 	ours, isKnown := env.bridgeDatabase()
 	theirs, ok := dsn.Locate(p.get(jdbcURLPath))
-	if !isKnown || !ok || strings.Contains(p.get(jdbcURLPath), "${") {
-		return nil // The URL is a secret, has a placeholder, or is in a profile that was not passed.
+	if url := p.get(jdbcURLPath); strings.Contains(url, "${") || strings.HasPrefix(url, "encrypted") {
+		// The text omits the URL, which can contain a password.
+		return []Finding{{Level: Skipped, Text: fmt.Sprintf("cannot compare the bridge's database with Clouddriver's, "+
+			"because %s has a placeholder or is encrypted (%s)", jdbcURLPath, p.Name)}}
+	}
+	if !isKnown || !ok {
+		return nil // The URL can be in a profile that was not passed.
 	}
 	// The default pool can use a reader endpoint, but the migration user always connects to the writer.
 	addresses := []string{theirs.Address}

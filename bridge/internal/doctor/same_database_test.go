@@ -1,8 +1,10 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -18,7 +20,7 @@ func TestSameDatabase_ComparesHostsAndSchemas(t *testing.T) {
 		{"u@tcp(db:3306)/cd", "mysql://DB.spinnaker.svc/cd", OK},
 		{"u@tcp(writer:3306)/cd", "mysql://reader/cd", OK},
 		{"u@tcp(db:3306)/cd", "mysql://127.0.0.1/cd", OK},
-		{"u@tcp(db:3306)/cd", "mysql://${HOST}/cd", OK},
+		{"u@tcp(db:3306)/cd", "mysql://${HOST}/cd", Skipped},
 		{"u@tcp(db:5432)/cd", "postgresql://db/cd", Fault},
 		{"postgres://u@db/cd", "postgresql://db/cd?currentSchema=spin", OK},
 		{"postgres://u@db/cd?search_path=spin", "postgresql://db/cd?currentSchema=spin,public", OK},
@@ -31,6 +33,39 @@ func TestSameDatabase_ComparesHostsAndSchemas(t *testing.T) {
 		findings := append(checkSameDatabase(&checkInput{Target: target}, ""), Finding{Level: OK})
 		if findings[0].Level != c.want {
 			t.Errorf("%s and %s: got %+v, want %s", c.dsn, c.poolURL, findings[0], c.want)
+		}
+	}
+}
+
+func TestSameDatabase_ReportsSkippedComparison(t *testing.T) {
+	for _, url := range []string{"${DB_URL}", "encrypted:k8s!n:db!k:url", "jdbc:mysql://${HOST}/cd?password=hunter2"} {
+		f := runProfileCheck(t, "clouddriver-cache",
+			"sql: {enabled: true, cache.enabled: true}\nredis.enabled: false\n"+jdbcURLPath+": "+url)
+		if f.Level != Skipped || !strings.Contains(f.Text, "cannot compare") || strings.Contains(f.Text, "hunter2") {
+			t.Errorf("%s: got %+v", url, f)
+		}
+	}
+}
+
+func TestDatabaseShared_ShowsProbeState(t *testing.T) {
+	for _, c := range []struct {
+		mode  string
+		state cacheprobe.State
+		want  Level
+	}{
+		{config.CacheModeSQL, cacheprobe.Unknown, Skipped},
+		{config.CacheModeSQL, cacheprobe.Match, OK},
+		{config.CacheModeSQL, cacheprobe.Mismatch, Fault},
+		{config.CacheModePolling, cacheprobe.Mismatch, Skipped},
+	} {
+		var got Level
+		for _, f := range Run(t.Context(), &Target{CacheMode: c.mode, Plugin: &PluginStatus{CacheProbe: c.state}}) {
+			if f.Check == "database-shared" {
+				got = f.Level
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

@@ -238,7 +238,8 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	}
 	if env.Config != nil && len(env.Config.Accounts.Dynamic.Scan.Stored) > 0 && !env.Config.Accounts.Dynamic.Disabled {
 		scanSetting = "the bridge sets accounts.dynamic.scan.stored"
-		if findings := checkStoredAccountAccess(env); findings != nil {
+		// A skipped comparison must not hide the result of the rest of this check.
+		if findings := checkStoredAccountAccess(env); findings != nil && findings[0].Level != Skipped {
 			return findings
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/httplimits"
@@ -61,6 +62,8 @@ type Options struct {
 	HealthChecker HealthChecker
 	// Polling is nil unless the bridge runs in polling mode.
 	Polling *Polling
+	// CacheProber, if set, exchanges its probes and their results in the status calls.
+	CacheProber *cacheprobe.Prober
 	// Scanner imports the accounts that are defined in Clouddriver, so that agents serve them.
 	Scanner AccountScanner
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
@@ -212,6 +215,10 @@ func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriv
 	*connect.Response[clouddriverv1.GetStatusResponse], error) {
 	s.headerUsage.record(request.Header(), time.Now())
 	s.selfCheck.record(request.Msg.GetSelfCheck(), time.Now())
+	var probe *clouddriverv1.CacheProbe
+	if s.opts.CacheProber != nil {
+		probe = s.opts.CacheProber.Exchange(request.Msg.GetCacheProbeResult())
+	}
 	status := s.opts.Status()
 	return connect.NewResponse(&clouddriverv1.GetStatusResponse{
 		Version:           status.Version,
@@ -219,5 +226,6 @@ func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriv
 		Accounts:          uint32(status.AccountCount),
 		AccountsConnected: uint32(status.ConnectedAccountCount),
 		Problems:          status.Problems,
+		CacheProbe:        probe,
 	}), nil
 }

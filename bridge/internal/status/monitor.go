@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
@@ -34,6 +35,7 @@ type Options struct {
 	Groups        *group.Groups
 	PluginCallers *plugin.CallTracker
 	Polls         *polls.Tracker
+	CacheProber   *cacheprobe.Prober
 	// IsConfigInvalid reports whether the last reload rejected the configuration file.
 	IsConfigInvalid func() bool
 	// ClouddriverCache returns where Clouddriver keeps its cache, as its plugin reported, or "" if that is unknown.
@@ -63,6 +65,9 @@ func (m *Monitor) IsReady() bool { return m.ready.Load() }
 
 // IsConfigInvalid reports whether the last reload of the configuration file failed.
 func (m *Monitor) IsConfigInvalid() bool { return m.opts.IsConfigInvalid() }
+
+// CacheProber returns the check that Clouddriver reads the bridge's database.
+func (m *Monitor) CacheProber() *cacheprobe.Prober { return m.opts.CacheProber }
 
 // IsDatabaseUp reports whether the last database ping succeeded. It is true before the first ping.
 func (m *Monitor) IsDatabaseUp() bool { return m.databaseOutage.Load() == nil }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
@@ -60,6 +61,8 @@ func (m *Monitor) cacheProblem() string {
 		time.Since(m.opts.StartedAt) > templateTablesGracePeriod:
 		return "nothing can be cached because Clouddriver has not created its cats_v1 template tables; " +
 			"check that Clouddriver has started with sql.cache.enabled"
+	case m.opts.CacheProber.State() == cacheprobe.Mismatch:
+		return m.opts.CacheProber.DescribeMismatch() + "; " + cacheprobe.Fix
 	}
 	return ""
 }

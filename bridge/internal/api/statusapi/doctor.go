@@ -34,11 +34,13 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	target.AccountsHeader = s.measureAccountsHeader()
 	activity := s.PluginCallers.Activity()
 	target.Plugin = &doctor.PluginStatus{
-		Version:        activity.PluginVersion,
-		Connected:      activity.CallInProgress,
-		ListeningSince: s.StartedAt,
-		IsRemote:       s.Config.Plugin.MutualTLS,
-		SelfCheck:      s.Plugin.SelfCheck(),
+		Version:            activity.PluginVersion,
+		Connected:          activity.CallInProgress,
+		ListeningSince:     s.StartedAt,
+		IsRemote:           s.Config.Plugin.MutualTLS,
+		SelfCheck:          s.Plugin.SelfCheck(),
+		CacheProbe:         s.Monitor.CacheProber().State(),
+		CacheProbeMismatch: s.Monitor.CacheProber().DescribeMismatch(),
 	}
 	if activity.EverCalled {
 		target.Plugin.LastCallAt = activity.IdleSince

@@ -1771,9 +1771,11 @@ func (x *Account) GetDeclaredCustomKinds() []string {
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unset for older plugins.
-	SelfCheck     *SelfCheck `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SelfCheck *SelfCheck `protobuf:"bytes,1,opt,name=self_check,json=selfCheck,proto3" json:"self_check,omitempty"`
+	// The result of the last lookup that did not fail. Unset for older plugins.
+	CacheProbeResult *CacheProbeResult `protobuf:"bytes,2,opt,name=cache_probe_result,json=cacheProbeResult,proto3" json:"cache_probe_result,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetStatusRequest) Reset() {
@@ -1813,6 +1815,129 @@ func (x *GetStatusRequest) GetSelfCheck() *SelfCheck {
 	return nil
 }
 
+func (x *GetStatusRequest) GetCacheProbeResult() *CacheProbeResult {
+	if x != nil {
+		return x.CacheProbeResult
+	}
+	return nil
+}
+
+// CacheProbe asks the plugin to look up a row of the bridge's database in Clouddriver's cache, once.
+type CacheProbe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the probe. Probes of the same row have different IDs.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Clouddriver's cache type, such as "pod".
+	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	RowId         string `protobuf:"bytes,3,opt,name=row_id,json=rowId,proto3" json:"row_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CacheProbe) Reset() {
+	*x = CacheProbe{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheProbe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheProbe) ProtoMessage() {}
+
+func (x *CacheProbe) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheProbe.ProtoReflect.Descriptor instead.
+func (*CacheProbe) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CacheProbe) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CacheProbe) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *CacheProbe) GetRowId() string {
+	if x != nil {
+		return x.RowId
+	}
+	return ""
+}
+
+// CacheProbeResult reports whether Clouddriver's cache has the row of a CacheProbe.
+type CacheProbeResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProbeId       string                 `protobuf:"bytes,1,opt,name=probe_id,json=probeId,proto3" json:"probe_id,omitempty"`
+	Found         bool                   `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CacheProbeResult) Reset() {
+	*x = CacheProbeResult{}
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CacheProbeResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CacheProbeResult) ProtoMessage() {}
+
+func (x *CacheProbeResult) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CacheProbeResult.ProtoReflect.Descriptor instead.
+func (*CacheProbeResult) Descriptor() ([]byte, []int) {
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CacheProbeResult) GetProbeId() string {
+	if x != nil {
+		return x.ProbeId
+	}
+	return ""
+}
+
+func (x *CacheProbeResult) GetFound() bool {
+	if x != nil {
+		return x.Found
+	}
+	return false
+}
+
 // SelfCheck is the result of the checks that the plugin runs when Clouddriver starts.
 type SelfCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1830,7 +1955,7 @@ type SelfCheck struct {
 
 func (x *SelfCheck) Reset() {
 	*x = SelfCheck{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1967,7 @@ func (x *SelfCheck) String() string {
 func (*SelfCheck) ProtoMessage() {}
 
 func (x *SelfCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[25]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1980,7 @@ func (x *SelfCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfCheck.ProtoReflect.Descriptor instead.
 func (*SelfCheck) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SelfCheck) GetCommandsVerified() bool {
@@ -1893,14 +2018,16 @@ type GetStatusResponse struct {
 	Accounts          uint32                 `protobuf:"varint,3,opt,name=accounts,proto3" json:"accounts,omitempty"`
 	AccountsConnected uint32                 `protobuf:"varint,4,opt,name=accounts_connected,json=accountsConnected,proto3" json:"accounts_connected,omitempty"`
 	// Empty if the bridge is healthy.
-	Problems      []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
+	// Unset in polling mode, if nothing is cached, and for older bridges.
+	CacheProbe    *CacheProbe `protobuf:"bytes,6,opt,name=cache_probe,json=cacheProbe,proto3" json:"cache_probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2039,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[26]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2052,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -1963,6 +2090,13 @@ func (x *GetStatusResponse) GetProblems() []string {
 	return nil
 }
 
+func (x *GetStatusResponse) GetCacheProbe() *CacheProbe {
+	if x != nil {
+		return x.CacheProbe
+	}
+	return nil
+}
+
 // Command is a write that Clouddriver would run, as in ExecuteRequest.
 type RolloutRequest_Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1974,7 +2108,7 @@ type RolloutRequest_Command struct {
 
 func (x *RolloutRequest_Command) Reset() {
 	*x = RolloutRequest_Command{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2120,7 @@ func (x *RolloutRequest_Command) String() string {
 func (*RolloutRequest_Command) ProtoMessage() {}
 
 func (x *RolloutRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[27]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2166,7 @@ type RolloutRequest_Plan struct {
 
 func (x *RolloutRequest_Plan) Reset() {
 	*x = RolloutRequest_Plan{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2178,7 @@ func (x *RolloutRequest_Plan) String() string {
 func (*RolloutRequest_Plan) ProtoMessage() {}
 
 func (x *RolloutRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[28]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2234,7 @@ type RolloutResponse_PlanRequest struct {
 
 func (x *RolloutResponse_PlanRequest) Reset() {
 	*x = RolloutResponse_PlanRequest{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2246,7 @@ func (x *RolloutResponse_PlanRequest) String() string {
 func (*RolloutResponse_PlanRequest) ProtoMessage() {}
 
 func (x *RolloutResponse_PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[29]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2290,7 @@ type RolloutResponse_Result struct {
 
 func (x *RolloutResponse_Result) Reset() {
 	*x = RolloutResponse_Result{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2302,7 @@ func (x *RolloutResponse_Result) String() string {
 func (*RolloutResponse_Result) ProtoMessage() {}
 
 func (x *RolloutResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[30]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2351,7 @@ type RolloutResponse_Output struct {
 
 func (x *RolloutResponse_Output) Reset() {
 	*x = RolloutResponse_Output{}
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2363,7 @@ func (x *RolloutResponse_Output) String() string {
 func (*RolloutResponse_Output) ProtoMessage() {}
 
 func (x *RolloutResponse_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[31]
+	mi := &file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,21 +2549,32 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x0ecaching_agents\x18\x03 \x03(\tR\rcachingAgents\x12\x14\n" +
 	"\x05types\x18\x04 \x03(\tR\x05types\x12\x14\n" +
 	"\x05group\x18\x05 \x01(\bR\x05group\x122\n" +
-	"\x15declared_custom_kinds\x18\x06 \x03(\tR\x13declaredCustomKinds\"U\n" +
+	"\x15declared_custom_kinds\x18\x06 \x03(\tR\x13declaredCustomKinds\"\xae\x01\n" +
 	"\x10GetStatusRequest\x12A\n" +
 	"\n" +
-	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\"\x80\x01\n" +
+	"self_check\x18\x01 \x01(\v2\".fairlead.clouddriver.v1.SelfCheckR\tselfCheck\x12W\n" +
+	"\x12cache_probe_result\x18\x02 \x01(\v2).fairlead.clouddriver.v1.CacheProbeResultR\x10cacheProbeResult\"G\n" +
+	"\n" +
+	"CacheProbe\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x15\n" +
+	"\x06row_id\x18\x03 \x01(\tR\x05rowId\"C\n" +
+	"\x10CacheProbeResult\x12\x19\n" +
+	"\bprobe_id\x18\x01 \x01(\tR\aprobeId\x12\x14\n" +
+	"\x05found\x18\x02 \x01(\bR\x05found\"\x80\x01\n" +
 	"\tSelfCheck\x12+\n" +
 	"\x11commands_verified\x18\x01 \x01(\bR\x10commandsVerified\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x14\n" +
-	"\x05cache\x18\x04 \x01(\tR\x05cache\"\xac\x01\n" +
+	"\x05cache\x18\x04 \x01(\tR\x05cache\"\xf2\x01\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12\x1a\n" +
 	"\baccounts\x18\x03 \x01(\rR\baccounts\x12-\n" +
 	"\x12accounts_connected\x18\x04 \x01(\rR\x11accountsConnected\x12\x1a\n" +
-	"\bproblems\x18\x05 \x03(\tR\bproblems2\xf7\a\n" +
+	"\bproblems\x18\x05 \x03(\tR\bproblems\x12D\n" +
+	"\vcache_probe\x18\x06 \x01(\v2#.fairlead.clouddriver.v1.CacheProbeR\n" +
+	"cacheProbe2\xf7\a\n" +
 	"\x12ClouddriverService\x12^\n" +
 	"\aExecute\x12'.fairlead.clouddriver.v1.ExecuteRequest\x1a(.fairlead.clouddriver.v1.ExecuteResponse0\x01\x12^\n" +
 	"\aRollout\x12'.fairlead.clouddriver.v1.RolloutRequest\x1a(.fairlead.clouddriver.v1.RolloutResponse0\x01\x12z\n" +
@@ -2454,7 +2599,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_clouddriver_v1_clouddriver_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_fairlead_clouddriver_v1_clouddriver_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(Health_State)(0),                   // 0: fairlead.clouddriver.v1.Health.State
 	(*ExecuteRequest)(nil),              // 1: fairlead.clouddriver.v1.ExecuteRequest
@@ -2482,60 +2627,64 @@ var file_fairlead_clouddriver_v1_clouddriver_proto_goTypes = []any{
 	(*HoldNewAccountsResponse)(nil),     // 23: fairlead.clouddriver.v1.HoldNewAccountsResponse
 	(*Account)(nil),                     // 24: fairlead.clouddriver.v1.Account
 	(*GetStatusRequest)(nil),            // 25: fairlead.clouddriver.v1.GetStatusRequest
-	(*SelfCheck)(nil),                   // 26: fairlead.clouddriver.v1.SelfCheck
-	(*GetStatusResponse)(nil),           // 27: fairlead.clouddriver.v1.GetStatusResponse
-	(*RolloutRequest_Command)(nil),      // 28: fairlead.clouddriver.v1.RolloutRequest.Command
-	(*RolloutRequest_Plan)(nil),         // 29: fairlead.clouddriver.v1.RolloutRequest.Plan
-	(*RolloutResponse_PlanRequest)(nil), // 30: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	(*RolloutResponse_Result)(nil),      // 31: fairlead.clouddriver.v1.RolloutResponse.Result
-	(*RolloutResponse_Output)(nil),      // 32: fairlead.clouddriver.v1.RolloutResponse.Output
-	nil,                                 // 33: fairlead.clouddriver.v1.Credentials.FilesEntry
-	(*structpb.Struct)(nil),             // 34: google.protobuf.Struct
+	(*CacheProbe)(nil),                  // 26: fairlead.clouddriver.v1.CacheProbe
+	(*CacheProbeResult)(nil),            // 27: fairlead.clouddriver.v1.CacheProbeResult
+	(*SelfCheck)(nil),                   // 28: fairlead.clouddriver.v1.SelfCheck
+	(*GetStatusResponse)(nil),           // 29: fairlead.clouddriver.v1.GetStatusResponse
+	(*RolloutRequest_Command)(nil),      // 30: fairlead.clouddriver.v1.RolloutRequest.Command
+	(*RolloutRequest_Plan)(nil),         // 31: fairlead.clouddriver.v1.RolloutRequest.Plan
+	(*RolloutResponse_PlanRequest)(nil), // 32: fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	(*RolloutResponse_Result)(nil),      // 33: fairlead.clouddriver.v1.RolloutResponse.Result
+	(*RolloutResponse_Output)(nil),      // 34: fairlead.clouddriver.v1.RolloutResponse.Output
+	nil,                                 // 35: fairlead.clouddriver.v1.Credentials.FilesEntry
+	(*structpb.Struct)(nil),             // 36: google.protobuf.Struct
 }
 var file_fairlead_clouddriver_v1_clouddriver_proto_depIdxs = []int32{
 	6,  // 0: fairlead.clouddriver.v1.ExecuteRequest.planning:type_name -> fairlead.clouddriver.v1.Planning
 	2,  // 1: fairlead.clouddriver.v1.ExecuteRequest.health_check:type_name -> fairlead.clouddriver.v1.HealthCheck
 	0,  // 2: fairlead.clouddriver.v1.Health.state:type_name -> fairlead.clouddriver.v1.Health.State
-	34, // 3: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
+	36, // 3: fairlead.clouddriver.v1.ValidateManifestsRequest.manifests:type_name -> google.protobuf.Struct
 	8,  // 4: fairlead.clouddriver.v1.ExecuteResponse.exit:type_name -> fairlead.clouddriver.v1.Exit
 	3,  // 5: fairlead.clouddriver.v1.Exit.health:type_name -> fairlead.clouddriver.v1.Health
-	28, // 6: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
-	29, // 7: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
-	30, // 8: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
-	31, // 9: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
+	30, // 6: fairlead.clouddriver.v1.RolloutRequest.commands:type_name -> fairlead.clouddriver.v1.RolloutRequest.Command
+	31, // 7: fairlead.clouddriver.v1.RolloutRequest.plans:type_name -> fairlead.clouddriver.v1.RolloutRequest.Plan
+	32, // 8: fairlead.clouddriver.v1.RolloutResponse.plan:type_name -> fairlead.clouddriver.v1.RolloutResponse.PlanRequest
+	33, // 9: fairlead.clouddriver.v1.RolloutResponse.result:type_name -> fairlead.clouddriver.v1.RolloutResponse.Result
 	24, // 10: fairlead.clouddriver.v1.WatchAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
 	15, // 11: fairlead.clouddriver.v1.WatchAccountsResponse.capture:type_name -> fairlead.clouddriver.v1.Capture
-	34, // 12: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
+	36, // 12: fairlead.clouddriver.v1.ReportAccountsRequest.accounts:type_name -> google.protobuf.Struct
 	19, // 13: fairlead.clouddriver.v1.ReportAccountsRequest.credentials:type_name -> fairlead.clouddriver.v1.Credentials
-	33, // 14: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
+	35, // 14: fairlead.clouddriver.v1.Credentials.files:type_name -> fairlead.clouddriver.v1.Credentials.FilesEntry
 	21, // 15: fairlead.clouddriver.v1.ReportAccountsResponse.missing:type_name -> fairlead.clouddriver.v1.MissingFiles
 	24, // 16: fairlead.clouddriver.v1.HoldNewAccountsResponse.accounts:type_name -> fairlead.clouddriver.v1.Account
-	34, // 17: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
-	26, // 18: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
-	32, // 19: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
-	1,  // 20: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
-	9,  // 21: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
-	4,  // 22: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
-	11, // 23: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
-	13, // 24: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
-	22, // 25: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
-	16, // 26: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
-	18, // 27: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
-	25, // 28: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
-	7,  // 29: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
-	10, // 30: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
-	5,  // 31: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
-	12, // 32: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
-	14, // 33: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
-	23, // 34: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
-	17, // 35: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
-	20, // 36: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
-	27, // 37: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
-	29, // [29:38] is the sub-list for method output_type
-	20, // [20:29] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	36, // 17: fairlead.clouddriver.v1.Account.definition:type_name -> google.protobuf.Struct
+	28, // 18: fairlead.clouddriver.v1.GetStatusRequest.self_check:type_name -> fairlead.clouddriver.v1.SelfCheck
+	27, // 19: fairlead.clouddriver.v1.GetStatusRequest.cache_probe_result:type_name -> fairlead.clouddriver.v1.CacheProbeResult
+	26, // 20: fairlead.clouddriver.v1.GetStatusResponse.cache_probe:type_name -> fairlead.clouddriver.v1.CacheProbe
+	34, // 21: fairlead.clouddriver.v1.RolloutResponse.Result.outputs:type_name -> fairlead.clouddriver.v1.RolloutResponse.Output
+	1,  // 22: fairlead.clouddriver.v1.ClouddriverService.Execute:input_type -> fairlead.clouddriver.v1.ExecuteRequest
+	9,  // 23: fairlead.clouddriver.v1.ClouddriverService.Rollout:input_type -> fairlead.clouddriver.v1.RolloutRequest
+	4,  // 24: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:input_type -> fairlead.clouddriver.v1.ValidateManifestsRequest
+	11, // 25: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:input_type -> fairlead.clouddriver.v1.ReportTaskPollsRequest
+	13, // 26: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:input_type -> fairlead.clouddriver.v1.WatchAccountsRequest
+	22, // 27: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:input_type -> fairlead.clouddriver.v1.HoldNewAccountsRequest
+	16, // 28: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:input_type -> fairlead.clouddriver.v1.NoticeAccountRequest
+	18, // 29: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:input_type -> fairlead.clouddriver.v1.ReportAccountsRequest
+	25, // 30: fairlead.clouddriver.v1.ClouddriverService.GetStatus:input_type -> fairlead.clouddriver.v1.GetStatusRequest
+	7,  // 31: fairlead.clouddriver.v1.ClouddriverService.Execute:output_type -> fairlead.clouddriver.v1.ExecuteResponse
+	10, // 32: fairlead.clouddriver.v1.ClouddriverService.Rollout:output_type -> fairlead.clouddriver.v1.RolloutResponse
+	5,  // 33: fairlead.clouddriver.v1.ClouddriverService.ValidateManifests:output_type -> fairlead.clouddriver.v1.ValidateManifestsResponse
+	12, // 34: fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls:output_type -> fairlead.clouddriver.v1.ReportTaskPollsResponse
+	14, // 35: fairlead.clouddriver.v1.ClouddriverService.WatchAccounts:output_type -> fairlead.clouddriver.v1.WatchAccountsResponse
+	23, // 36: fairlead.clouddriver.v1.ClouddriverService.HoldNewAccounts:output_type -> fairlead.clouddriver.v1.HoldNewAccountsResponse
+	17, // 37: fairlead.clouddriver.v1.ClouddriverService.NoticeAccount:output_type -> fairlead.clouddriver.v1.NoticeAccountResponse
+	20, // 38: fairlead.clouddriver.v1.ClouddriverService.ReportAccounts:output_type -> fairlead.clouddriver.v1.ReportAccountsResponse
+	29, // 39: fairlead.clouddriver.v1.ClouddriverService.GetStatus:output_type -> fairlead.clouddriver.v1.GetStatusResponse
+	31, // [31:40] is the sub-list for method output_type
+	22, // [22:31] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_clouddriver_v1_clouddriver_proto_init() }
@@ -2558,7 +2707,7 @@ func file_fairlead_clouddriver_v1_clouddriver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc), len(file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -37,6 +38,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final Settings settings;
   private final Supplier<Map<String, String>> statusHeaders;
   private final Supplier<Map<String, ?>> statusRequest;
+  private final Consumer<JsonNode> statusListener;
   private final Path stateFile;
   private final Thread thread = new Thread(this, "fairlead-accounts");
   private volatile boolean stopped;
@@ -58,12 +60,16 @@ final class AccountWatcher implements DisposableBean, Runnable {
   private final ThreadLocal<AccountSnapshot[]> loadSnapshot = new ThreadLocal<>();
 
   AccountWatcher(BridgeClient bridge, Settings settings) {
-    this(bridge, settings, Map::of, Map::of);
+    this(bridge, settings, Map::of, Map::of, response -> {});
   }
 
-  /** statusHeaders and statusRequest return the headers and the message of each status request. */
+  /**
+   * statusHeaders and statusRequest return the headers and the message of each status request. statusListener gets each
+   * response, and must not block.
+   */
   AccountWatcher(BridgeClient bridge, Settings settings, Supplier<Map<String, String>> statusHeaders,
-      Supplier<Map<String, ?>> statusRequest) {
+      Supplier<Map<String, ?>> statusRequest, Consumer<JsonNode> statusListener) {
+    this.statusListener = statusListener;
     this.statusRequest = statusRequest;
     this.statusHeaders = statusHeaders;
     this.bridge = bridge;
@@ -254,6 +260,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
           synchronized (lock) {
             status = current;
           }
+          statusListener.accept(current);
         }
         markDisconnected("the bridge closed the account stream");
       } catch (Throwable e) {

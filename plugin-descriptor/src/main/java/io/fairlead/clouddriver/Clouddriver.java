@@ -1,5 +1,6 @@
 package io.fairlead.clouddriver;
 
+import com.netflix.spinnaker.cats.provider.ProviderRegistry;
 import com.netflix.spinnaker.clouddriver.data.task.Task;
 import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
@@ -289,6 +290,15 @@ final class Clouddriver {
     MissingMethodException(String method) {
       super("this Clouddriver has no method " + method);
     }
+  }
+
+  /**
+   * Reports whether the Kubernetes provider's cache has a row. Unlike the cache's other reads, this one throws if the
+   * query fails, and neither logs the failure nor reads a body.
+   */
+  boolean hasCacheRow(String type, String id) {
+    return !beans.getBean(ProviderRegistry.class).getProviderCache(PROVIDER_NAME)
+        .existingIdentifiers(type, new ArrayList<>(List.of(id))).isEmpty();
   }
 
   /** Reports whether Clouddriver has loaded Kubernetes credentials with this name. */

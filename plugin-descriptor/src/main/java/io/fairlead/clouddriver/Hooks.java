@@ -31,6 +31,7 @@ final class Hooks implements BeanPostProcessor {
   private final BridgeClient bridge;
   private final HoldLimiter limiter;
   private final SelfCheck selfCheck = new SelfCheck();
+  private final CacheProbe cacheProbe = new CacheProbe();
   private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
   private volatile AgentJobExecutor executor;
@@ -52,7 +53,8 @@ final class Hooks implements BeanPostProcessor {
     HeaderReport headerReport = new HeaderReport(clouddriver::accountNames);
     registerBean("fairleadHeaderReport", HeaderReport.class, () -> headerReport);
     registerBean("fairleadAccounts", AccountWatcher.class,
-        () -> new AccountWatcher(bridge, settings, headerReport::headers, selfCheck::toMessage));
+        () -> new AccountWatcher(bridge, settings, headerReport::headers,
+            () -> cacheProbe.addResult(selfCheck.toMessage()), cacheProbe::onStatus));
     registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
     registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
@@ -66,6 +68,11 @@ final class Hooks implements BeanPostProcessor {
     missingControllers.addAll(
         List.of(Clouddriver.OPERATIONS_CONTROLLER, Clouddriver.MANIFEST_CONTROLLER, Clouddriver.JOB_CONTROLLER));
     registerBean("fairleadControllerCheck", SmartInitializingSingleton.class, () -> this::reportMissingHooks);
+    if (selfCheck.usesSqlCache()) {
+      // Lookups start after Clouddriver has created all beans, so that they cannot interfere with its startup.
+      registerBean("fairleadCacheProbe", SmartInitializingSingleton.class,
+          () -> () -> cacheProbe.enable(clouddriver::hasCacheRow));
+    }
     // Add the post-processor directly, not as a bean, so that it sees every bean.
     beans.addBeanPostProcessor(this);
   }
