@@ -39,6 +39,7 @@
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-plugins-spring-api</artifactId><version>${kork.version}</version><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.kork</groupId><artifactId>kork-credentials-api</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>io.spinnaker.clouddriver</groupId><artifactId>clouddriver-core</artifactId><version>${clouddriver.version}</version><scope>provided</scope></dependency>
+    <dependency><groupId>org.jooq</groupId><artifactId>jooq</artifactId><scope>provided</scope></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-actuator</artifactId><scope>test</scope></dependency>
     <!-- The health types of Spring Boot 4, which the plugin finds by name. -->
     <dependency>

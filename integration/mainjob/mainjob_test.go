@@ -44,6 +44,9 @@ func TestMainJob_ThroughClouddriver(t *testing.T) {
 			_, err = scenario.AwaitFinding(must.Context(t, 2*time.Minute), env, "database-shared", "ok")
 			must.NoError(t, err)
 
+			if testenv.DefaultDatabase() == testenv.PostgresDatabase {
+				t.Run("a task keeps its result if its rows are out of order", func(t *testing.T) { testTaskOrder(t, env, s) })
+			}
 			if version == newest {
 				t.Run("second deploy makes a new version of the ConfigMap",
 					func(t *testing.T) { testSecondDeploy(t, env, s) })

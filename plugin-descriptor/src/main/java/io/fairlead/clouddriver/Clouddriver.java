@@ -41,7 +41,7 @@ import org.springframework.util.ReflectionUtils;
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
- *          others       Jackson's ObjectMapper, slf4j with its MDC
+ *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
  *                       ManagedAccount (created by Jackson), KubernetesNamedAccountCredentials (created with
  *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
@@ -80,6 +80,7 @@ final class Clouddriver {
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
+  static final String SQL_CONTEXT = "org.jooq.impl.DefaultDSLContext";
   private static final String DEPLOY_DESCRIPTION =
       KUBERNETES + "description.manifest.KubernetesDeployManifestDescription";
   private static final String RUN_JOB_DESCRIPTION = KUBERNETES + "description.job.KubernetesRunJobOperationDescription";

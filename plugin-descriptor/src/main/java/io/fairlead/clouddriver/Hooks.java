@@ -104,6 +104,8 @@ final class Hooks implements BeanPostProcessor {
         new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
+      } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
+        TaskOrder.install(bean);
       }
       return bean;
     });

@@ -33,9 +33,9 @@ class FairleadPluginTest {
   /** Matches the classes without which no plugin can be loaded. */
   static final Pattern FRAMEWORK = Pattern.compile(
       "org\\.(pf4j|slf4j)\\..*|.*\\.PrivilegedSpringPlugin|org\\.springframework\\.beans\\.factory\\..*");
-  /** Matches the classes that only the hooks for Jobs and for polls use. */
+  /** Matches the classes that only the hooks for Jobs, polls and the order of tasks use. */
   static final Pattern OPTIONAL = Pattern.compile(
-      "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|springframework\\.aop)\\..*");
+      "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
   static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {
