@@ -53,6 +53,7 @@ func (b *Bridge) newSessions() *session.Service {
 		Accounts:                b.accountRegistry,
 		Directory:               b.directory,
 		Peers:                   b.peerClient,
+		IsPolling:               b.cfg.Cache.IsPolling(),
 		Fences:                  b.store,
 		Cache:                   b.cacheForMode(),
 		Router:                  b.countingRunner.Router,

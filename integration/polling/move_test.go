@@ -34,7 +34,7 @@ func (f *fixture) testModeMismatch(t *testing.T) {
 	f.scaleAndAwaitViews(ctx, t, 4)
 }
 
-// testMoveToSQL follows "Move to SQL mode" in docs/databases.md.
+// testMoveToSQL follows "Move to SQL mode" in docs/databases.md. The agents keep running.
 func (f *fixture) testMoveToSQL(t *testing.T) {
 	ctx := must.Context(t, 8*time.Minute)
 	db, err := testenv.OpenDatabase(f.env.MySQL.DSN)
@@ -82,8 +82,6 @@ func (f *fixture) testMoveToSQL(t *testing.T) {
 
 	f.setCacheMode(t, "sql")
 	must.NoError(t, f.env.Start(ctx, "bridge", 0))
-	// A running agent resumes its attach, and still assumes the empty cache that the polling bridge reported.
-	must.NoError(t, f.env.Restart(ctx, "agent", 0, false))
 	// The periodic comparison runs after 150 seconds at the earliest. The move must not depend on it.
 	switched := must.Context(t, 2*time.Minute)
 	if _, _, err := retired.AwaitViews(switched, scenario.Deleted); err != nil {

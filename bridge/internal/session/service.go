@@ -46,10 +46,12 @@ type Config struct {
 	// Directory tracks the agents that are connected to this and other bridges.
 	Directory *directory.Directory
 	// Peers connects to other bridges, to relay the streams of their sessions.
-	Peers  PeerConnector
-	Fences FenceStore
-	Cache  Cache
-	Router *operations.Router
+	Peers PeerConnector
+	// IsPolling is true in polling mode, in which Cache stores nothing.
+	IsPolling bool
+	Fences    FenceStore
+	Cache     Cache
+	Router    *operations.Router
 	// DynamicAccounts assigns dynamic accounts to agents. It may be nil.
 	DynamicAccounts DynamicAccounts
 	// RejectionTracker records the accounts that agents declared and the bridge rejected. It may be nil.

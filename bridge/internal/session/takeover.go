@@ -71,6 +71,7 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 			Bridge:        sess.service.cfg.BridgeName,
 			TakeoverEpoch: takeoverEpoch,
 			IsReattach:    sess.wasAttached(act.Account),
+			IsPolling:     sess.service.cfg.IsPolling,
 		})
 		result.Epoch, result.Continues = attached.Epoch, attached.Resumed
 		if attached.HolderBridge != "" {

@@ -44,6 +44,9 @@ type AttachRequest struct {
 	TakeoverEpoch uint64
 	// IsReattach is true if the requesting session had attached the account before and was then detached.
 	IsReattach bool
+	// IsPolling is true if the requesting bridge is in polling mode. An attach never resumes an epoch of the other mode,
+	// because the agent's knowledge of the cache is then wrong.
+	IsPolling bool
 }
 
 // AttachResult is the result of an AttachRequest.
@@ -75,8 +78,9 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 		}
 		var stored uint64
 		var holder string
-		if err := tx.QueryRowContext(ctx, `SELECT epoch, holder FROM fairlead_fence WHERE account = ? FOR UPDATE`,
-			req.Account).Scan(&stored, &holder); err != nil {
+		var wasPolling bool
+		if err := tx.QueryRowContext(ctx, `SELECT epoch, holder, polling FROM fairlead_fence WHERE account = ? FOR UPDATE`,
+			req.Account).Scan(&stored, &holder, &wasPolling); err != nil {
 			return err
 		}
 		if err := checkAttachable(ctx, tx, req.Account, req.Instance); err != nil {
@@ -93,10 +97,10 @@ func (s *Store) attach(ctx context.Context, req AttachRequest, unlessHeld bool) 
 			return err
 		}
 		result.Resumed = req.Instance != "" && holder == req.Instance && req.ResumeEpoch > 0 &&
-			stored == req.ResumeEpoch
+			stored == req.ResumeEpoch && wasPolling == req.IsPolling
 		result.Epoch = max(stored, req.ResumeEpoch) + 1
-		_, err := tx.ExecContext(ctx, `UPDATE fairlead_fence SET epoch = ?, holder = ? WHERE account = ?`, result.Epoch,
-			req.Instance, req.Account)
+		_, err := tx.ExecContext(ctx, `UPDATE fairlead_fence SET epoch = ?, holder = ?, polling = ? WHERE account = ?`,
+			result.Epoch, req.Instance, req.IsPolling, req.Account)
 		return err
 	})
 	if err != nil {

@@ -34,6 +34,19 @@ func testAttachIncrementsEpoch(t *testing.T, d *storetest.DB) {
 	step("", 102, 103, false)
 }
 
+func testAttachAfterModeChange(t *testing.T, d *storetest.DB) {
+	s := d.Open(t)
+	for i, step := range []struct{ isPolling, wantResumed bool }{
+		{true, false}, {true, true}, {false, false}, {false, true}, {true, false},
+	} {
+		got, err := s.AttachUnlessHeld(t.Context(), store.AttachRequest{Account: "prod", Instance: "a",
+			ResumeEpoch: uint64(i), IsPolling: step.isPolling})
+		if err != nil || got.Resumed != step.wantResumed {
+			t.Errorf("attach %d with %+v: got %+v, %v", i+1, step, got, err)
+		}
+	}
+}
+
 func testConcurrentAttaches(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)

@@ -32,7 +32,7 @@ func testQueryPlans(t *testing.T, d *storetest.DB) {
 		d.Exec(t, "INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES "+strings.Join(rows, ","))
 		d.Exec(t, "INSERT INTO cats_v1_pod_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES "+
 			strings.Join(links, ","))
-		d.Exec(t, "INSERT INTO fairlead_fence VALUES (?, 1, '')", fmt.Sprintf("account-%d", i))
+		d.Exec(t, "INSERT INTO fairlead_fence (account, epoch, holder) VALUES (?, 1, '')", fmt.Sprintf("account-%d", i))
 		d.Exec(t, "INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', '', 0, FALSE, 1)",
 			fmt.Sprintf("account-%d", i), fmt.Sprintf("account-%d", i))
 	}

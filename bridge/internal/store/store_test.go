@@ -26,6 +26,7 @@ func TestStore_WithRealServer(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
 		"concurrent bridges migrate once":                                   testConcurrentMigrations,
 		"attach increments the epoch and resumes only for the same process": testAttachIncrementsEpoch,
+		"attach does not resume after a change of the cache mode":           testAttachAfterModeChange,
 		"takeover from a live holder requires the observed epoch":           testAttachUnlessHeld,
 		"concurrent attaches get unique epochs":                             testConcurrentAttaches,
 		"attach waits for a running write and fences out the next":          testAttachWaitsForWrite,
