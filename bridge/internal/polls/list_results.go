@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// maxListsPerAccount limits the results that are kept for each account, which can have thousands of namespaces.
+// maxListsPerAccount limits the problems that are kept for each account, which can have thousands of namespaces.
+// Successes have the same limit, but a separate one, so that problems cannot evict them.
 const maxListsPerAccount = 4
 
 // listResult is the latest result of one list.
@@ -35,10 +36,12 @@ func (l listResults) put(list uint64, r listResult) {
 	if known, found := l[list]; found && r.at.Before(known.at) || !found && r.outcome == Succeeded {
 		return
 	}
-	if l[list] = r; len(l) > maxListsPerAccount {
-		delete(l, slices.MinFunc(slices.Collect(maps.Keys(l)), func(a, b uint64) int {
-			return compareResults(l[a], l[b])
-		}))
+	l[list] = r
+	similar := slices.DeleteFunc(slices.Collect(maps.Keys(l)), func(other uint64) bool {
+		return (l[other].outcome == Succeeded) != (r.outcome == Succeeded)
+	})
+	if len(similar) > maxListsPerAccount {
+		delete(l, slices.MinFunc(similar, func(a, b uint64) int { return compareResults(l[a], l[b]) }))
 	}
 }
 

@@ -126,6 +126,20 @@ func TestFailure_IsNotHiddenByDenials(t *testing.T) {
 	})
 }
 
+func TestRecovery_IsNotEvictedByDenials(t *testing.T) {
+	results, start := listResults{}, time.Now()
+	failure := listResult{outcome: Failed, at: start}
+	results.put(0, failure)
+	results.put(0, listResult{outcome: Succeeded, at: start.Add(time.Second)})
+	for list := range uint64(2 * maxListsPerAccount) {
+		results.put(list+1, listResult{outcome: Denied, at: start.Add(2 * time.Second)})
+	}
+	results.put(0, failure) // Another bridge reports the old failure again.
+	if worst := results.worst(); worst.outcome != Denied {
+		t.Errorf("the worst result is %v, want a denial", worst.outcome)
+	}
+}
+
 func TestCRDList_IsReportedUnlessDenied(t *testing.T) {
 	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
 		f.Record(result("prod", "crds", Failed))
