@@ -28,8 +28,9 @@ const (
 )
 
 // Fix is the remedy for a Mismatch.
-const Fix = "set database.dsn to the database in Clouddriver's sql.connectionPools.default.jdbcUrl, and " +
-	"cache.tableNamespace to its sql.table-namespace; if both match and Clouddriver reads a replica, check the replication"
+const Fix = "if Clouddriver's sql.connectionPools.default.jdbcUrl names another database, copy the fairlead_* tables, " +
+	"which hold the CA, to that database and set database.dsn to it; otherwise compare cache.tableNamespace with " +
+	"sql.table-namespace, and check the replication if Clouddriver reads a replica"
 
 // State is what the recent probes have shown.
 type State int

@@ -15,21 +15,23 @@ func GrantRoleSQL(role, user string) string {
 
 // MoveTablesSQL returns the statement that moves all fairlead_* tables to another schema, in one transaction.
 func MoveTablesSQL(from, to string) string {
-	return alterTablesSQL("schemaname = "+quotePostgresLiteral(from), "SET SCHEMA", to)
+	return alterTablesSQL("", "schemaname = "+quotePostgresLiteral(from), "SET SCHEMA", to)
 }
 
-// ChangeTableOwnerSQL returns the statement that gives one user's fairlead_* tables to another user. An empty schema
-// selects every schema.
+// ChangeTableOwnerSQL returns the statement that gives one user's fairlead_* tables to another user. If the schema is
+// empty, the statement finds it, and fails if the user has such tables in several schemas.
 func ChangeTableOwnerSQL(schema, from, to string) string {
 	condition := "tableowner = " + quotePostgresLiteral(from)
 	if schema != "" {
-		condition += " AND schemaname = " + quotePostgresLiteral(schema)
+		return alterTablesSQL("", condition+" AND schemaname = "+quotePostgresLiteral(schema), "OWNER TO", to)
 	}
-	return alterTablesSQL(condition, "OWNER TO", to)
+	check := "IF (SELECT count(*) FROM pg_tables WHERE " + condition + " AND tablename = '" + schemaVersionTable +
+		"') > 1 THEN RAISE 'several schemas have these tables; set currentSchema in --database-dsn'; END IF; "
+	return alterTablesSQL(check, condition, "OWNER TO", to)
 }
 
-func alterTablesSQL(condition, action, name string) string {
-	return "DO $$DECLARE t record; BEGIN FOR t IN SELECT * FROM pg_tables WHERE " + condition +
+func alterTablesSQL(check, condition, action, name string) string {
+	return "DO $$DECLARE t record; BEGIN " + check + "FOR t IN SELECT * FROM pg_tables WHERE " + condition +
 		" AND starts_with(tablename, 'fairlead_') LOOP EXECUTE format('ALTER TABLE %I.%I " + action +
 		" %I', t.schemaname, t.tablename, " + quotePostgresLiteral(name) + "); END LOOP; END$$"
 }

@@ -54,13 +54,13 @@ func (l schemaLayout) checkMigration() error {
 	}
 	confirm := "as a database administrator, run COMMENT ON SCHEMA " + l.quotedCurrent + " IS '" +
 		separateSchemaComment + "'"
-	// Tables next to other templates belong to another Clouddriver. The remaining tables were probably left behind if
-	// the user owns them, or if the bridge now uses Clouddriver's schema.
-	candidates := l.withOwnTables
-	if slices.Contains(l.withTemplates, l.current) {
-		candidates = l.withTables
-	}
-	if leftBehind := without(candidates, l.withTemplates); len(leftBehind) > 0 {
+	// Tables were probably left behind if the user owns them, or if the bridge now uses Clouddriver's schema and they
+	// are not next to another Clouddriver's templates.
+	leftBehind := slices.DeleteFunc(slices.Clone(l.withTables), func(schema string) bool {
+		return !slices.Contains(l.withOwnTables, schema) &&
+			(!slices.Contains(l.withTemplates, l.current) || slices.Contains(l.withTemplates, schema))
+	})
+	if len(leftBehind) > 0 {
 		return settingError{
 			fmt.Errorf("%w: the schema %s has fairlead_* tables, but the bridge would create new ones in %s, with a "+
 				"new CA that no agent trusts", ErrNoTable, strings.Join(leftBehind, " and "), l.current),

@@ -90,6 +90,10 @@ func testInstallationsShareDatabase(t *testing.T, d *storetest.DB) {
 		Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	must.NoError(t, err)
 	defer func() { _ = second.Close() }()
+	// The same user may have moved Clouddriver to a new schema, and left the old templates behind.
+	err = second.Migrate(t.Context())
+	expectError(t, err, "the schema public has", "new CA", "SET SCHEMA")
+	runAdvice(t, d, err, confirmAdvicePattern)
 	for range 2 {
 		must.NoError(t, second.Migrate(t.Context()))
 	}
@@ -102,9 +106,14 @@ func testInstallationsShareDatabase(t *testing.T, d *storetest.DB) {
  CREATE TABLE fourth.cats_v1_resource_template (LIKE cats_v1_resource_template)`)
 	for _, schema := range []string{"%22Polling%22", "fourth"} {
 		s := openConfigured(t, d.DSN+"&currentSchema="+schema, "")
-		runAdvice(t, d, s.Migrate(t.Context()), confirmAdvicePattern)
+		err := s.Migrate(t.Context())
+		expectError(t, err, "public and second", "new CA")
+		runAdvice(t, d, err, confirmAdvicePattern)
 		must.NoError(t, s.Migrate(t.Context()))
 	}
+	owner := d.QueryStrings(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'fairlead_schema'")[0]
+	_, err = d.SQL.ExecContext(t.Context(), store.ChangeTableOwnerSQL("", owner, owner))
+	expectError(t, err, "several schemas")
 	if n := d.CountRows(t, "pg_tables", "tablename = 'fairlead_schema'"); n != 4 {
 		t.Errorf("%d schemas have tables, want 4", n)
 	}
