@@ -53,7 +53,13 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 				t.Errorf("%s: %s has the wrong permissions: %d %s", name, caller, code, body)
 			}
 		}
-		if code, _ := (apiUser{t: t, b: b, token: "fla_guessed"}).post(name, "{}"); code != http.StatusUnauthorized {
+		// There are more methods than the burst of lookups that the bridge allows for unknown tokens.
+		var code int
+		b.WaitFor("the bridge looks up an unknown token", func() bool {
+			code, _ = (apiUser{t: t, b: b, token: "fla_guessed"}).post(name, "{}")
+			return code != http.StatusServiceUnavailable
+		})
+		if code != http.StatusUnauthorized {
 			t.Errorf("%s with a guessed token: %d", name, code)
 		}
 	}
