@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ const (
 	maxBatchRows  = 200
 	// batchDelay is how long rows accumulate before they are written, so that a busy bridge sends few SQL statements.
 	batchDelay = 500 * time.Millisecond
+	// mutationBatchDelay replaces batchDelay once a batch has a mutation, whose row is lost if the bridge crashes.
+	mutationBatchDelay = 20 * time.Millisecond
 	// pruneInterval is how often expired rows are deleted, and maxPruneRows limits each delete statement.
 	pruneInterval = 10 * time.Minute
 	maxPruneRows  = 5000
@@ -195,12 +198,16 @@ func (h *History) prune(ctx context.Context) {
 	}
 }
 
-// collectBatch returns the next batch, waiting up to batchDelay for it to fill.
+// collectBatch returns the next batch, after waiting briefly for it to fill.
 func (h *History) collectBatch(ctx context.Context) []queuedRow {
 	timer := time.NewTimer(batchDelay)
 	defer timer.Stop()
-	batch := h.queue.fillBatch(nil)
+	batch, hasMutation := h.queue.fillBatch(nil), false
 	for len(batch) > 0 && len(batch) < maxBatchRows {
+		if !hasMutation && slices.ContainsFunc(batch, func(e queuedRow) bool { return e.row.Mutation }) {
+			hasMutation = true
+			timer.Reset(mutationBatchDelay)
+		}
 		select {
 		case <-h.queue.rowsAvailable:
 			batch = h.queue.fillBatch(batch)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -172,6 +173,28 @@ func TestHistory_BoundsQueueAndLogsDroppedRows(t *testing.T) {
 		!strings.Contains(log.String(), want) {
 		t.Errorf("the log does not report the dropped rows (%s)", want)
 	}
+}
+
+func TestHistory_WritesChangesBeforeTheBatchIsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		database := &fakeHistoryStore{available: true}
+		h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Buffer{}).Logger())
+		defer runInBackground(t, h.Run)()
+		expectStoredAfter50ms := func(want int) {
+			t.Helper()
+			time.Sleep(50 * time.Millisecond)
+			if got := database.count(); got != want {
+				t.Errorf("%d rows are stored, want %d", got, want)
+			}
+		}
+		h.recordEnd(operationRecord{id: "read", verb: "get", outcome: doneOutcome(), ctx: t.Context()})
+		expectStoredAfter50ms(0)
+		change := operationRecord{id: "change", verb: "apply", mutation: true, outcome: doneOutcome(), ctx: t.Context()}
+		h.recordStart(change)
+		expectStoredAfter50ms(2)
+		h.recordEnd(change)
+		expectStoredAfter50ms(3)
+	})
 }
 
 func TestHistory_LogsUnsavedRowsAtShutdown(t *testing.T) {
