@@ -21,7 +21,7 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 		err = errors.New("the operation returned no outcome")
 	}
 	if err != nil {
-		return "", diagnostics.String() + errorLine(err.Error()), 1
+		return "", escapeNUL(diagnostics.String() + errorLine(err.Error())), 1
 	}
 	for _, w := range outcome.GetWarnings() {
 		fmt.Fprintf(diagnostics, "Warning: %s\n", w)
@@ -43,8 +43,11 @@ func Render(op *linkv1.Operation, outcome *linkv1.Outcome, err error) (stdout, s
 	if exit == 0 && op.GetDelete().GetLabelSelector() != "" && len(outcome.GetEffects()) == 0 {
 		out.WriteString("No resources found\n")
 	}
-	return out.String(), diagnostics.String(), exit
+	return out.String(), escapeNUL(diagnostics.String()), exit
 }
+
+// escapeNUL makes text safe for Clouddriver's task log. PostgreSQL rejects a NUL, and the task then loses its reason.
+func escapeNUL(text string) string { return strings.ReplaceAll(text, "\x00", `\x00`) }
 
 // ErrorMessage returns only the error text that Render would print, or "" if the operation succeeded.
 func ErrorMessage(op *linkv1.Operation, outcome *linkv1.Outcome, err error) string {

@@ -2,6 +2,7 @@ package kubectl
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -130,6 +131,17 @@ func TestRender_FormatsBridgeErrorLikeKubectl(t *testing.T) {
 		errors.New(`agent for account "prod-eu" is not connected (last seen 4m12s ago at bridge b1); waited 15s`))
 	if want := "error: agent for account \"prod-eu\" is not connected (last seen 4m12s ago at bridge b1); waited 15s\n"; stderr != want || exit != 1 {
 		t.Errorf("got %q %d", stderr, exit)
+	}
+}
+
+func TestRender_ReplacesNULInDiagnostics(t *testing.T) {
+	outcome := doneOutcome(serverFailure("Invalid", "data[a\x00b]: Invalid value"))
+	outcome.Warnings = []string{"unknown field a\x00b"}
+	for _, err := range []error{nil, errors.New("a\x00b")} {
+		if _, stderr, _ := Render(applyOp, outcome, err); strings.Contains(stderr, "\x00") ||
+			!strings.Contains(stderr, `a\x00b`) {
+			t.Errorf("got %q", stderr)
+		}
 	}
 }
 
