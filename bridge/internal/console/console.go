@@ -21,9 +21,11 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"connectrpc.com/connect"
 
@@ -243,6 +245,11 @@ func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFun
 		if req.Method == http.MethodPost && req.ParseForm() != nil {
 			c.renderError(req, connect.NewError(connect.CodeInvalidArgument,
 				fmt.Errorf("the submitted form is invalid or larger than %d MiB", limits.FormBytes>>20)))
+			return
+		}
+		if query, _ := url.QueryUnescape(r.URL.RawQuery); !utf8.ValidString(query) {
+			c.renderError(req, connect.NewError(connect.CodeInvalidArgument,
+				errors.New("the query in this address is not valid UTF-8")))
 			return
 		}
 		if err := handler(req); err != nil {

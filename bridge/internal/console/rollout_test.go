@@ -302,6 +302,7 @@ func TestRolloutsPage_FiltersPagesAndExplainsErrors(t *testing.T) {
 	operator.expectPage("GET", list+"?group=everywhere", http.StatusOK, `"rejected"`, `!"r25"`)
 	operator.expectPage("GET", list+"?group=everywhere&state=running", http.StatusOK, "No matching rollouts")
 	operator.expectPage("GET", list+"?state=green", http.StatusBadRequest, "must be one of running, complete")
+	operator.expectPage("GET", "/console/operations?account=%ff", http.StatusBadRequest, "not valid UTF-8")
 	operator.expectPage("GET", list+"?group=nowhere", http.StatusNotFound, "no such group")
 	for _, path := range []string{"/gone", "/gone/abort", "/gone/rollback", "?before=gone", "/%ff"} {
 		operator.expectPage("GET", list+path, http.StatusNotFound, "rollouts expire after 7 days")
