@@ -144,6 +144,14 @@ spec:
 		}
 	})
 
+	t.Run("the upgrade check rejects a read-only database that needs no migration", func(t *testing.T) {
+		d := server.NewDatabase(t)
+		d.Open(t)
+		d.Exec(t, "ALTER DATABASE "+d.Name+" SET default_transaction_read_only = on")
+		expectOutput(t, "upgrade check "+bridgeConfigFlag(t, d.DSN), cmdutil.ExitCheckFailed, "is read-only",
+			"writer endpoint")
+	})
+
 	t.Run("polling mode needs no access to Clouddriver's tables", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		d.Exec(t, "CREATE TABLE accounts (id text PRIMARY KEY, type text, body jsonb)")

@@ -60,7 +60,7 @@ func (m *Monitor) cacheProblem() string {
 	case m.opts.Trust.HasAuthority() && m.templateTablesFoundAt.Load() == nil &&
 		time.Since(m.opts.StartedAt) > templateTablesGracePeriod:
 		return "nothing can be cached because Clouddriver has not created its cats_v1 template tables; " +
-			"check that Clouddriver has started with sql.cache.enabled"
+			"check that database.dsn names Clouddriver's database, and that Clouddriver has started with sql.cache.enabled"
 	case m.opts.CacheProber.State() == cacheprobe.Mismatch:
 		return m.opts.CacheProber.DescribeMismatch() + "; " + cacheprobe.Fix
 	}

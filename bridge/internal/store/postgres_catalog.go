@@ -19,8 +19,8 @@ const postgresMissingPrivilegesSQL = `WITH t AS (SELECT oid, relname, relowner F
  WHERE relkind = 'r' AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema())
  AND (relname LIKE 'cats\_v1\_%' OR relname LIKE 'fairlead\_%'))
  SELECT 'CREATE on the schema ' || current_schema() WHERE NOT has_schema_privilege(current_schema(), 'CREATE')
- UNION ALL SELECT 'ownership of ' || MIN(relname::text) FROM t
- WHERE relname LIKE 'fairlead%' AND NOT pg_has_role(relowner, 'USAGE') HAVING COUNT(*) > 0
+ UNION ALL SELECT 'ownership of ' || MIN(relname::text) || ' (its owner is ' || pg_get_userbyid(relowner) || ')' FROM t
+ WHERE relname LIKE 'fairlead%' AND NOT pg_has_role(relowner, 'USAGE') GROUP BY relowner
  UNION ALL (SELECT p || ' on ' || MIN(relname::text) FROM t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p
  WHERE NOT has_table_privilege(oid, p) AND (p = 'SELECT' OR relname NOT LIKE '%\_template') GROUP BY p ORDER BY p)`
 

@@ -73,13 +73,18 @@ func hasConnectMessage(err error, message string) bool {
 }
 
 // PostgresSchemaPrivilegeFix is the advice for a PostgreSQL user that lacks privileges on Fairlead's own tables.
-const PostgresSchemaPrivilegeFix = "as a database administrator, run GRANT USAGE, CREATE ON SCHEMA <schema> TO " +
-	"<user>, and make the user the owner of any fairlead_* tables"
+const PostgresSchemaPrivilegeFix = postgresSchemaGrantFix + "; " + postgresOwnerFix
+
+const (
+	postgresSchemaGrantFix = "as a database administrator, run GRANT USAGE, CREATE ON SCHEMA <schema> TO <user>"
+	postgresOwnerFix       = "in either cache mode, if another user owns the fairlead_* tables, also run " +
+		"GRANT <that owner> TO <the bridge's user>"
+)
 
 // PostgresPrivilegeFix is the advice for a PostgreSQL user that lacks privileges in SQL mode.
 const PostgresPrivilegeFix = "as a database administrator, run GRANT <Clouddriver's user> TO <the bridge's user>, " +
 	"where Clouddriver's user is sql.connectionPools.default.user and has USAGE and CREATE on the schema; or set " +
-	"database.user to that user, and make it the owner of any fairlead_* tables"
+	"database.user to that user; " + postgresOwnerFix
 
 // withPostgresFix adds the fix to an error that only an administrator can resolve.
 func withPostgresFix(err error) error {
@@ -90,8 +95,7 @@ func withPostgresFix(err error) error {
 	case stateReadOnly:
 		return settingError{err, "the server is read-only, so set database.dsn to the writer endpoint"}
 	case stateInsufficientPrivilege:
-		return settingError{err, "in polling mode, " + PostgresSchemaPrivilegeFix + "; in SQL mode, " +
-			PostgresPrivilegeFix}
+		return settingError{err, "in polling mode, " + postgresSchemaGrantFix + "; in SQL mode, " + PostgresPrivilegeFix}
 	}
 	return err
 }

@@ -146,7 +146,7 @@ func testPollingUserMovesToSQLMode(t *testing.T, d *storetest.DB) {
 	d.Exec(t, store.GrantRoleSQL(d.Name, "poller"))
 	must.NoError(t, writeRows(t, s, "x"))
 
-	expectError(t, clouddriver.Migrate(t.Context()), "permission denied", "owner of any fairlead_* tables")
+	expectError(t, clouddriver.Migrate(t.Context()), "permission denied", "GRANT <that owner>")
 	d.Exec(t, store.ChangeTableOwnerSQL("", "poller", d.Name))
 	must.NoError(t, clouddriver.Migrate(t.Context()))
 	must.NoError(t, clouddriver.PutFreezes(t.Context(), []store.Freeze{{}}))

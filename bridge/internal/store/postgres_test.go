@@ -217,7 +217,7 @@ func testPostgresPrivileges(t *testing.T, d *storetest.DB) {
 	found, err := s.Diagnose(t.Context())
 	must.NoError(t, err)
 	expectError(t, errors.New(strings.Join(found.Denied, ", ")), "CREATE on the schema public",
-		"ownership of fairlead_account", "DELETE on cats_v1_applications")
+		"ownership of fairlead_account (its owner is "+d.Name+")", "DELETE on cats_v1_applications")
 	d.Exec(t, "GRANT "+d.Name+" TO stranger")
 	if found, err := s.Diagnose(t.Context()); err != nil || len(found.Denied) > 0 {
 		t.Errorf("after the fix: %+v, %v", found, err)

@@ -41,9 +41,8 @@ func (s *Store) PendingMigrations(ctx context.Context) (files []string, newer in
 	return files, 0, nil
 }
 
-// MigrationBlocker returns why migrations would fail and how to fix that, or empty strings. It writes nothing, so the
-// only privilege that it can check on MySQL is CREATE.
-func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err error) {
+// WriteBlocker returns a problem and its fix if the database is read-only, or empty strings.
+func (s *Store) WriteBlocker(ctx context.Context) (problem, fix string, err error) {
 	var readOnly, innodbReadOnly string
 	if err := s.db.QueryRowContext(ctx, s.pick("SELECT @@global.read_only, @@innodb_read_only",
 		"SELECT current_setting('transaction_read_only'), 'off'")).Scan(&readOnly, &innodbReadOnly); err != nil {
@@ -51,6 +50,15 @@ func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err 
 	}
 	if isVariableEnabled(readOnly) || isVariableEnabled(innodbReadOnly) {
 		return "the database is read-only", "set database.dsn to the writer endpoint", nil
+	}
+	return "", "", nil
+}
+
+// MigrationBlocker returns why migrations would fail and how to fix that, or empty strings. It writes nothing, so the
+// only privilege that it can check on MySQL is CREATE.
+func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err error) {
+	if problem, fix, err := s.WriteBlocker(ctx); problem != "" || err != nil {
+		return problem, fix, err
 	}
 	const denied = "the database user is missing privileges: "
 	if s.isPostgres() {

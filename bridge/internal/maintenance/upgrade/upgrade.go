@@ -72,15 +72,16 @@ func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Findi
 		return nil, err
 	}
 	schema := checkSchema(pending, newer)
+	findBlocker, consequence := s.WriteBlocker, "upgraded bridges cannot write their tables"
 	if len(pending) > 0 {
-		problem, fix, err := s.MigrationBlocker(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if problem != "" {
-			schema.Level, schema.Fix = doctor.Fault, fix
-			schema.Text = "upgraded bridges cannot migrate the database schema, because " + problem
-		}
+		findBlocker, consequence = s.MigrationBlocker, "upgraded bridges cannot migrate the database schema"
+	}
+	problem, fix, err := findBlocker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if problem != "" {
+		schema.Level, schema.Text, schema.Fix = doctor.Fault, consequence+", because "+problem, fix
 	}
 	findings = append(findings, schema)
 	bridges, err := s.RunningBridges(ctx)
