@@ -45,7 +45,7 @@ deploymentEnvironment:
           - configMapName: fairlead-bridge-config
             mountPath: /etc/fairlead-bridge
         env:
-          # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
+          # In SQL mode, the database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
           FAIRLEAD_DATABASE_DSN: clouddriver_migrate@tcp(mysql:3306)/clouddriver
           FAIRLEAD_DATABASE_PASSWORD_FILE: /etc/fairlead/database-password
           # Uncomment if the fairlead-keys Secret contains the database's CA certificate:

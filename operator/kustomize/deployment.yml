@@ -34,7 +34,7 @@ spec:
         - name: fairlead-bridge
           image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           env:
-            # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
+            # In SQL mode, the database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             # Releases of spinnaker-kustomize up to 2026.2 name the Service mariadb. Its main branch names it mysql.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mariadb:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}

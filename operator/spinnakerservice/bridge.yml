@@ -22,7 +22,7 @@ spec:
         - name: fairlead-bridge
           image: ghcr.io/fairlead/fairlead-bridge:0.0.0-dev
           env:
-            # The database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
+            # In SQL mode, the database from Clouddriver's sql.connectionPools.default. Use the writer, not a replica.
             - {name: FAIRLEAD_DATABASE_DSN, value: "clouddriver_migrate@tcp(mysql:3306)/clouddriver"}
             - {name: FAIRLEAD_DATABASE_PASSWORD_FILE, value: /etc/fairlead/database-password}
             # Uncomment if the fairlead-keys Secret contains the database's CA certificate:

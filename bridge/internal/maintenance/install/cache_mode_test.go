@@ -128,6 +128,25 @@ func TestUpgrade_MovesHalyardToSQLMode(t *testing.T) {
 	}
 }
 
+func TestOfflineMove_ProtectsTheBridgesTables(t *testing.T) {
+	const step = "copy the fairlead_* tables"
+	home := halyardHome(t, false)
+	first := run(t, Options{BasePath: home, CacheMode: "polling", DatabaseDSN: ownDSN,
+		DatabasePasswordFile: passwordFile(t)})
+	writeTree(t, home, map[string]string{"config": first.read("halyard/config")})
+	move := Options{BasePath: home, CacheMode: "sql", UseExistingKey: true, Registry: testRegistry,
+		OutputDir: t.TempDir(), DatabasePasswordFile: passwordFile(t)}
+	_, err := Run(t.Context(), move)
+	expectContains(t, fmt.Sprint(err), "fairlead at small:3306", "--database-dsn", step)
+
+	upgrade := run(t, Options{BasePath: home, UseExistingKey: true, DatabasePasswordFile: passwordFile(t)})
+	upgrade.expect("Database", ownDSN, "--base")
+
+	// Other methods do not show the installed settings offline.
+	out := run(t, Options{BasePath: releasedBase, CacheMode: "sql", UseExistingKey: true})
+	expectContains(t, fmt.Sprint(out.Warnings), step)
+}
+
 func TestCacheMode_ComesFromTheBridgeConfiguration(t *testing.T) {
 	file := filepath.Join(writeTree(t, t.TempDir(), map[string]string{"config": "cache: {mode: polling}"}), "config")
 	out := run(t, Options{BasePath: releasedBase, BridgeConfigFile: file})

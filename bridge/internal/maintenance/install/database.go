@@ -118,7 +118,7 @@ func (p *plan) resolvePassword() (err error) {
 		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
 		d.passwordRef, err = p.referenceExistingSecret(setting, ref, "--database-password-secret")
 	case p.previousBridge.secretKeyForFileVariable(passwordFileEnvVar) != nil &&
-		dsnUser(p.previousBridge.dsn()) == dsnUser(d.dsn):
+		dsnUser(p.installedDSN()) == dsnUser(d.dsn):
 		ref := *p.previousBridge.secretKeyForFileVariable(passwordFileEnvVar)
 		// An earlier run copied the password to the generated Secret, and the copy may be stale. Prefer the password in
 		// Clouddriver's configuration if it can be read.

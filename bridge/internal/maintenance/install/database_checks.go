@@ -86,7 +86,7 @@ func (p *plan) checkDatabase() error {
 
 // checkDatabaseMove protects the installed bridge's tables, which hold the CA and the tokens that agents depend on.
 func (p *plan) checkDatabaseMove(selected dsn.Location) error {
-	installed, ok := dsn.Locate(p.previousBridge.dsn())
+	installed, ok := dsn.Locate(p.installedDSN())
 	if !ok {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (p *plan) checkDatabaseMove(selected dsn.Location) error {
 func (p *plan) checkDatabaseHost(location dsn.Location) error {
 	switch address := location.Address; {
 	case !location.IsLocal():
-	case p.standalone && p.DatabaseDSN == "" && p.previousBridge.dsn() == "":
+	case p.standalone && p.DatabaseDSN == "" && p.installedDSN() == "":
 		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
 			"--database-dsn with an address that other pods can reach", address)
 	default:

@@ -28,12 +28,13 @@ func (p *plan) resolveDSN() error {
 			}
 		}
 		return p.setDSN(p.DatabaseDSN, settings, "--database-dsn")
-	case p.previousBridge.dsn() != "":
-		text, settings := p.previousBridge.dsn(), p.dsnSettings()
+	case p.installedDSN() != "":
+		text, settings := p.installedDSN(), p.dsnSettings()
 		if settings.HasCA { // An earlier run may have detected a weaker mode, which a bridge rejects with a CA file.
 			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
 		}
-		return p.setDSN(text, settings, previousBridgeSource)
+		_, source, _ := p.installedVariable(dsnEnvVar)
+		return p.setDSN(text, settings, source)
 	case p.cache.isPolling() && !p.clouddriverConfig.hasDatabase():
 		reason := "polling mode needs"
 		if p.cache.clouddriver == redisCache {

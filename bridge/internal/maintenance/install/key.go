@@ -64,7 +64,8 @@ func (p *plan) resolveKey(ctx context.Context) error {
 	case p.cluster != nil:
 	case p.UseExistingKey:
 		p.warn("If this is an upgrade, repeat the flags of the first install. Offline, the command cannot keep the " +
-			"installed agent address, load balancer, or database settings.")
+			"installed agent address, load balancer, or database settings. If the database changes, first copy the " +
+			"fairlead_* tables, which hold the CA.")
 	case p.base.halyard != nil && p.base.halyard.hasPlugin():
 		return invalidOptionf("--base %s already includes Fairlead, so it needs no new encryption key; run with access to the "+
 			"cluster, or pass --existing-key and the flags of the first install", p.BasePath)

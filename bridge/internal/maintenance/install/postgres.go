@@ -32,8 +32,8 @@ func schemaName(location dsn.Location) string {
 // addPostgresPrivilegeSteps adds the statements that the bridges' user needs, because in PostgreSQL only the user that
 // created a table can use it.
 func (p *plan) addPostgresPrivilegeSteps(selected dsn.Location) {
-	user, installedUser := dsnUser(p.database.dsn), dsnUser(p.previousBridge.dsn())
-	installed, _ := dsn.Locate(p.previousBridge.dsn())
+	user, installedUser := dsnUser(p.database.dsn), dsnUser(p.installedDSN())
+	installed, _ := dsn.Locate(p.installedDSN())
 	keepsTables := installed.IsSameDatabase(selected) || differsOnlyInSchema(installed, selected)
 	wasPolling := p.cache.wasPolling()
 	var granted string

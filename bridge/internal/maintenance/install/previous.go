@@ -64,10 +64,13 @@ func (b *previousBridge) envValue(name string) string {
 	return literalEnvValue(b.container, name)
 }
 
-// dsn returns the bridge's DSN, or "" if the DSN contains a password and therefore must not be copied.
-func (b *previousBridge) dsn() string {
-	connection, err := dsn.Parse(b.envValue(dsnEnvVar), dsn.Settings{User: b.envValue(databaseUserEnvVar),
-		HasCA: dsn.IsPostgres(b.envValue(dsnEnvVar)) && b.envValue(caFileEnvVar) != ""})
+// installedDSN returns the DSN of the installed bridge. It returns "" if the DSN is unknown, or if it contains a
+// password and therefore must not be copied.
+func (p *plan) installedDSN() string {
+	text, _, _ := p.installedVariable(dsnEnvVar)
+	user, _, _ := p.installedVariable(databaseUserEnvVar)
+	caFile, _, _ := p.installedVariable(caFileEnvVar)
+	connection, err := dsn.Parse(text, dsn.Settings{User: user, HasCA: dsn.IsPostgres(text) && caFile != ""})
 	if err != nil || connection.Password != "" {
 		return ""
 	}
