@@ -98,6 +98,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		QueryPeerKindStatus: b.peerClient.Kinds,
 		Epochs:              b.store.AccountEpochs,
 		CanRollBackCA:       b.trustManager.CanRollBackCA,
+		PollProblem:         b.pollTracker.AccountProblem,
 		ActiveFreeze:        freezeAPI.ActiveFreeze,
 		Log:                 b.log,
 	}

@@ -74,6 +74,8 @@ func TestPollingMode_FleetShowsFailedPolls(t *testing.T) {
 	b.expectVisible("#poll-problems", "polls fail for account prod-eu", "etcd <b>timed</b> out")
 	b.expectVisible("#headline", "Needs attention")
 	b.inspect("polling-failed")
+	f.logIn(f.adminToken()).expectGet("/console/accounts/prod-eu", http.StatusOK, "Degraded", "polls fail",
+		"check the API server")
 	if problems := fmt.Sprint(f.PluginProblems()); !strings.Contains(problems, "polls fail for 1 account;") ||
 		strings.Contains(problems, "prod-eu") {
 		t.Errorf("Clouddriver's /health would show %s", problems)

@@ -225,7 +225,7 @@ func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 			reason = "timed out after " + databaseTimeout.String()
 		}
 		return errorFinding(fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
-			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; until then, operations continue but cache updates are delayed")
+			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; until then, operations continue, but in SQL mode cache updates are delayed")
 	}
 }
 

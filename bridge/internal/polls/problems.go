@@ -13,6 +13,14 @@ import (
 // maxNamedAccounts limits the accounts that a problem names.
 const maxNamedAccounts = 5
 
+const (
+	failedFix = "check the API server and the agent's log"
+	deniedFix = "grant the agent the list permission, or add the kind to the account's omitKinds or the namespace to " +
+		"its omitNamespaces"
+	missingFix = "check that a Clouddriver with caching enabled is running the plugin, and search its log for the " +
+		"account (see docs/runbooks/FairleadPollsFailing.md)"
+)
+
 // Problem describes accounts whose views are outdated or incomplete.
 type Problem struct {
 	// Summary has no account names or errors, so it can be shown without authentication.
@@ -86,20 +94,40 @@ func (t *Tracker) Problems() (list []Problem) {
 				Fix: fix})
 		}
 	}
-	add(s.failed, "Spinnaker's views are outdated because polls fail for", "check the API server and the agent's log")
-	add(s.denied, "Spinnaker's views are incomplete because polls are denied for",
-		"grant the agent the list permission, or add the kind to the account's omitKinds or the namespace to its "+
-			"omitNamespaces")
+	add(s.failed, "Spinnaker's views are outdated because polls fail for", failedFix)
+	add(s.denied, "Spinnaker's views are incomplete because polls are denied for", deniedFix)
 	if len(s.unreachablePeers) > 0 {
 		add(s.missing, "Spinnaker's views may be outdated: this bridge cannot reach all other bridges, and in ten "+
 			"minutes has seen no poll of",
 			"check peers.address and the network path to "+strings.Join(s.unreachablePeers, ", "))
 		return list
 	}
-	add(s.missing, "Spinnaker's views are outdated because in ten minutes Clouddriver has not polled",
-		"check that a Clouddriver with caching enabled is running the plugin, and search its log for the account "+
-			"(see docs/runbooks/FairleadPollsFailing.md)")
+	add(s.missing, "Spinnaker's views are outdated because in ten minutes Clouddriver has not polled", missingFix)
 	return list
+}
+
+// AccountProblem describes the worst problem with the polls of one account.
+type AccountProblem struct {
+	// Text is empty if the account has no problem.
+	Text, Fix string
+	// IsOutdated is false for a denial, which leaves the other views current.
+	IsOutdated bool
+}
+
+// AccountProblem returns the worst problem with an account's polls through any bridge.
+func (t *Tracker) AccountProblem(account string) AccountProblem {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	since, isExpected := t.waitingSince[account]
+	switch worst := t.results[account].worst(); {
+	case worst.outcome == Failed:
+		return AccountProblem{"Spinnaker's views are outdated because polls fail: " + worst.reason, failedFix, true}
+	case isExpected && time.Since(since) > maxPollAge:
+		return AccountProblem{"this bridge has seen no poll of the account in ten minutes", missingFix, true}
+	case worst.outcome == Denied:
+		return AccountProblem{"Spinnaker's views are incomplete because polls are denied: " + worst.reason, deniedFix, false}
+	}
+	return AccountProblem{}
 }
 
 func (t *Tracker) registerMetrics() {

@@ -126,6 +126,25 @@ func TestFailure_IsNotHiddenByDenials(t *testing.T) {
 	})
 }
 
+func TestAccountProblem_IsOutdatedUnlessDenied(t *testing.T) {
+	withFixture(t, []string{"dev", "prod"}, func(f *fixture) {
+		expect := func(account, text string, isOutdated bool) {
+			f.t.Helper()
+			got := f.AccountProblem(account)
+			if !strings.Contains(got.Text, text) || (got.Text == "") != (text == "") || got.IsOutdated != isOutdated {
+				f.t.Errorf("%s: got %+v, want %q and %v", account, got, text, isOutdated)
+			}
+		}
+		f.Record(result("prod", "services", Denied))
+		expect("prod", "denied", false)
+		f.Record(result("prod", "pods", Failed))
+		expect("prod", "pods failed", true)
+		expect("dev", "", false)
+		time.Sleep(maxPollAge + 2*refreshInterval)
+		expect("dev", "no poll", true)
+	})
+}
+
 func TestRecovery_IsNotEvictedByDenials(t *testing.T) {
 	results, start := listResults{}, time.Now()
 	failure := listResult{outcome: Failed, at: start}

@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -62,6 +63,8 @@ type AccountsHandler struct {
 	Epochs func(context.Context) (map[string]uint64, error)
 	// CanRollBackCA reports whether a new CA has been activated and the previous CA is not retired yet. It may be nil.
 	CanRollBackCA func() bool
+	// PollProblem returns the problem with an account's polls, which is always empty in SQL mode. It may be nil.
+	PollProblem func(account string) polls.AccountProblem
 	// ActiveFreeze returns the freeze that blocks changes to an account, or nil if there is none.
 	ActiveFreeze func(account string) *adminv1.Freeze
 	Log          *slog.Logger
@@ -99,6 +102,9 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	list = l.withRejectedAccounts(l.withDynamicAccounts(list))
 	for _, a := range list {
 		excludeFailingKinds(a)
+		if problem := l.pollProblem(a); problem.IsOutdated && a.GetProblem() == "" {
+			a.Problem = problem.Text
+		}
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -67,8 +68,8 @@ func (l *AccountsHandler) rejectionSet() map[[2]string]bool {
 	return texts
 }
 
-// findings returns the result of accountFindings. During a CA rotation, it names the rotation as the likely reason for
-// a disconnected agent.
+// findings returns the result of accountFindings, and any problem with polls. During a CA rotation, it names the
+// rotation as the likely reason for a disconnected agent.
 func (l *AccountsHandler) findings(a *adminv1.Account, isRejected bool) []*adminv1.Finding {
 	list := accountFindings(a, l.AgentsAddress, isRejected)
 	for _, f := range list {
@@ -76,7 +77,24 @@ func (l *AccountsHandler) findings(a *adminv1.Account, isRejected bool) []*admin
 			f.Fix = doctor.CALockoutAdvice + ". Otherwise, " + f.GetFix()
 		}
 	}
+	if problem := l.pollProblem(a); problem.Text != "" {
+		finding := &adminv1.Finding{Check: "polls", Level: "warning", Text: problem.Text, Fix: problem.Fix}
+		if problem.IsOutdated {
+			finding.Level = "fault"
+		}
+		// ListAccounts makes the text the account's problem, whose general finding has no suitable fix.
+		list = slices.DeleteFunc(list, func(f *adminv1.Finding) bool { return f.GetText() == problem.Text })
+		list = append(list, finding)
+	}
 	return list
+}
+
+// pollProblem returns the problem with the polls of a connected account. Other states explain missing polls already.
+func (l *AccountsHandler) pollProblem(a *adminv1.Account) polls.AccountProblem {
+	if l.PollProblem == nil || a.GetState() != "connected" {
+		return polls.AccountProblem{}
+	}
+	return l.PollProblem(a.GetName())
 }
 
 // accountFindings returns the problems of an account, each with a suggested fix. address is the address that agents

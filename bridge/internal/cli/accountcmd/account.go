@@ -78,7 +78,7 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	output.PrintRow(w, "NAMESPACES", accounthealth.FormatNamespaceCount(a))
 	switch live, pending := a.GetKindsLive(), a.GetKindsPending(); {
 	case a.GetPolling():
-		output.PrintRow(w, "CACHE MODE", "polling (\"fairlead status\" reports failed polls)")
+		output.PrintRow(w, "CACHE MODE", "polling")
 	case len(live)+len(pending) == 0 && a.GetState() == "connected":
 		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
 	default:
