@@ -79,8 +79,11 @@ func testAccountNames(t *testing.T, f *namesFixture) {
 	t.Run("Clouddriver rejects the excluded characters in paths", func(t *testing.T) {
 		for _, character := range `/\%;` {
 			err := f.REST().Get(t.Context(), manifestPath("a"+string(character)+"b", apps[gkeAccount]), new(any))
-			if status := (*testenv.StatusError)(nil); !errors.As(err, &status) || status.Code != http.StatusBadRequest {
-				t.Errorf("%q: got %v, want HTTP 400", character, err)
+			// Clouddriver 1.38 reports a rejection by its HTTP firewall with status 500.
+			var status *testenv.StatusError
+			if !errors.As(err, &status) ||
+				status.Code != http.StatusBadRequest && !strings.Contains(status.Body, "RequestRejectedException") {
+				t.Errorf("%q: got %v, want HTTP 400 or a rejection by the HTTP firewall", character, err)
 			}
 		}
 	})
