@@ -28,7 +28,8 @@ func testOtherDatabase(t *testing.T, version string) {
 	status, err := admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
 	must.NoError(t, err)
 	problems := status.Msg.GetProblems()
-	if len(problems) != 1 || !strings.HasPrefix(problems[0], text) || !strings.Contains(problems[0], "set database.dsn") {
+	if len(problems) != 1 || !strings.HasPrefix(problems[0], text) ||
+		!strings.Contains(problems[0], "set database.dsn") {
 		t.Errorf("got the problems %q, want only %q with its fix", problems, text)
 	}
 	must.NoError(t, env.REST().Get(ctx, "/health", nil))

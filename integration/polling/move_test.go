@@ -115,7 +115,8 @@ func (f *fixture) setCacheMode(t *testing.T, mode string) {
 	must.NoError(t, os.WriteFile(file, config, 0o600))
 }
 
-// awaitEndOfPolls waits until Clouddriver has polled the built-in account three times, and the agent account not at all.
+// awaitEndOfPolls waits until Clouddriver has polled the built-in account three times, and the agent account
+// not at all.
 func (f *fixture) awaitEndOfPolls(ctx context.Context, t *testing.T) {
 	t.Helper()
 	countPolls := func(account string) int {

@@ -1,8 +1,8 @@
 // Package cacheprobe verifies that Clouddriver reads the cache tables that the bridge writes.
 //
 // Host names cannot show this, because proxies, poolers and replicas give one database several names. The bridge
-// therefore names a row of its own database, and the plugin looks that row up in Clouddriver's cache. A miss counts only
-// if the row still exists afterward, and a failed lookup counts as neither a hit nor a miss.
+// therefore names a row of its own database, and the plugin looks that row up in Clouddriver's cache. A miss counts
+// only if the row still exists afterward, and a failed lookup counts as neither a hit nor a miss.
 package cacheprobe
 
 import (

@@ -39,7 +39,8 @@ type fakeLookup func(*clouddriverv1.CacheProbe) *clouddriverv1.CacheProbeResult
 func withLag(lag time.Duration) fakeLookup {
 	return func(probe *clouddriverv1.CacheProbe) *clouddriverv1.CacheProbeResult {
 		createdAt, _ := strconv.ParseInt(probe.GetRowId(), 10, 64)
-		return &clouddriverv1.CacheProbeResult{ProbeId: probe.GetId(), Found: time.Since(time.Unix(createdAt, 0)) >= lag}
+		isFound := time.Since(time.Unix(createdAt, 0)) >= lag
+		return &clouddriverv1.CacheProbeResult{ProbeId: probe.GetId(), Found: isFound}
 	}
 }
 

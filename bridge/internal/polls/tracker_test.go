@@ -179,7 +179,8 @@ func TestMissingPoll_CountsThePollsOfAllBridges(t *testing.T) {
 		f.isPeerDown.Store(true)
 		time.Sleep(time.Minute)
 		f.expect("cannot reach all other bridges, and in ten minutes has seen no poll of accounts never, only-crds")
-		if p := f.Problems()[0]; !strings.Contains(p.Fix, "bridge-b") || !strings.HasSuffix(p.Summary, "of 2 accounts") {
+		p := f.Problems()[0]
+		if !strings.Contains(p.Fix, "bridge-b") || !strings.HasSuffix(p.Summary, "of 2 accounts") {
 			f.t.Errorf("got %#v", p)
 		}
 		f.isPeerDown.Store(false)

@@ -11,8 +11,8 @@ import (
 // if the table is empty or missing. The query reads one entry of Clouddriver's resource_last_updated_idx.
 func (s *Store) NewestRow(ctx context.Context, table string) (Row, error) {
 	var r Row
-	err := s.db.QueryRowContext(ctx, "SELECT id, agent FROM "+quoteIdentifier(table)+" ORDER BY last_updated DESC LIMIT 1").
-		Scan(&r.ID, &r.CachingAgent)
+	query := "SELECT id, agent FROM " + quoteIdentifier(table) + " ORDER BY last_updated DESC LIMIT 1"
+	err := s.db.QueryRowContext(ctx, query).Scan(&r.ID, &r.CachingAgent)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) && !IsNoTable(err) {
 		return Row{}, fmt.Errorf("cannot read the newest row of %s: %w", table, err)
 	}

@@ -44,8 +44,8 @@ type AttachRequest struct {
 	TakeoverEpoch uint64
 	// IsReattach is true if the requesting session had attached the account before and was then detached.
 	IsReattach bool
-	// IsPolling is true if the requesting bridge is in polling mode. An attach never resumes an epoch of the other mode,
-	// because the agent's knowledge of the cache is then wrong.
+	// IsPolling is true if the requesting bridge is in polling mode. An attach never resumes an epoch of the other
+	// mode, because the agent's knowledge of the cache is then wrong.
 	IsPolling bool
 }
 

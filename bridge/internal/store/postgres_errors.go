@@ -95,7 +95,8 @@ func withPostgresFix(err error) error {
 	case stateReadOnly:
 		return settingError{err, "the server is read-only, so set database.dsn to the writer endpoint"}
 	case stateInsufficientPrivilege:
-		return settingError{err, "in polling mode, " + postgresSchemaGrantFix + "; in SQL mode, " + PostgresPrivilegeFix}
+		fix := "in polling mode, " + postgresSchemaGrantFix + "; in SQL mode, " + PostgresPrivilegeFix
+		return settingError{err, fix}
 	}
 	return err
 }
