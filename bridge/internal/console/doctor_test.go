@@ -36,16 +36,35 @@ func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
 	expectText(t, findings, "no agent is connected for rejected, unassigned,")
 }
 
-func TestDoctor_ReportsFailingPolls(t *testing.T) {
+func TestDoctor_ReportsFailingPollsOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		failure *linkv1.Failure
+		texts   []string
+	}{
+		"denied": {&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
+			Message: "pods is forbidden: no Role allows it"},
+			[]string{"polls are denied for account prod", "list permission"}},
+		"failed": {&linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "InternalError", Code: 500,
+			Message: "etcd timed out"},
+			[]string{"polls fail for account prod", "check the API server"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failPoll(t, test.failure).expectGet("/console/doctor", http.StatusOK,
+				append(test.texts, "!fairlead account show")...)
+		})
+	}
+}
+
+// failPoll starts a bridge in polling mode, fails one poll of the account prod, and returns a logged-in operator.
+func failPoll(t *testing.T, failure *linkv1.Failure) *httpClient {
+	t.Helper()
 	d := storetest.Start(t).NewDatabase(t)
 	c := bridgetest.NewConfig(t, d.DSN)
 	c.Cache.Mode = config.CacheModePolling
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
 	f.WaitForReady()
 	agent := f.ConnectAgent(bridgetest.NewHello("agent", "prod"))
-	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) {
-		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403}
-	})
+	agent.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) { return "", failure })
 	operator := f.logIn(f.adminToken())
 	f.awaitPage(operator, "/console/accounts?state=connected", `data-key="prod"`)
 
@@ -63,5 +82,5 @@ func TestDoctor_ReportsFailingPolls(t *testing.T) {
 		continue
 	}
 	must.NoError(t, stream.Err())
-	operator.expectGet("/console/doctor", http.StatusOK, "polls fail for account prod", "list permission")
+	return operator
 }

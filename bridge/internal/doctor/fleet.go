@@ -152,8 +152,7 @@ func checkUnservedAccounts(env *checkInput) []Finding {
 }
 
 // checkUnlistedResources reports the healthy accounts that cannot list some kinds. The finding is only a warning,
-// because
-// a Role may omit kinds on purpose. checkAccountHealth reports the degraded accounts.
+// because a Role may omit kinds on purpose. checkAccountHealth reports the degraded accounts.
 func checkUnlistedResources(env *checkInput) []Finding {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(env.UnlistedResources)),
 		func(name string) bool { return env.AccountProblems[name] != "" })

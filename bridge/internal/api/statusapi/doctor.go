@@ -95,7 +95,11 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 		case accounthealth.Disconnected:
 			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)
 		case accounthealth.Degraded:
-			target.AccountProblems[name] = cmp.Or(a.GetProblem(), "its state is "+a.GetState())
+			// PollProblems covers the accounts that are degraded only because of their polls.
+			problem := cmp.Or(a.GetProblem(), "its state is "+a.GetState())
+			if problem != s.Polls.AccountProblem(name).Text {
+				target.AccountProblems[name] = problem
+			}
 		default:
 		}
 		registered, isRegistered := s.Registry.Get(name)
