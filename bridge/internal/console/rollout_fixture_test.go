@@ -194,15 +194,25 @@ func (b *browser) awaitText(selector string, texts ...string) {
 	b.t.Helper()
 	wanted, err := json.Marshal(texts)
 	must.NoError(b.t, err)
-	// A new refresh cancels the previous one, so start it only after a response has arrived.
+	// A new refresh cancels the previous one, so start it only when no request is pending.
 	b.waitFor(fmt.Sprintf(`(() => {
 		const text = document.querySelector(%q)?.innerText.replace(/\s+/g, " ") ?? "";
 		if (%s.every((wanted) => text.includes(wanted))) return true;
-		const responses = performance.getEntriesByType("resource").length;
-		if (window.refreshedAt !== responses && !(performance.now() < window.nextRefresh)) {
-			[window.refreshedAt, window.nextRefresh] = [responses, performance.now() + 400];
-			document.dispatchEvent(new Event("visibilitychange"));
+		if (window.pendingRequests === undefined) {
+			const send = window.fetch;
+			window.pendingRequests = 0;
+			window.fetch = async (...request) => {
+				window.pendingRequests++;
+				try {
+					const response = await send(...request);
+					await response.clone().text();
+					return response;
+				} finally {
+					setTimeout(() => window.pendingRequests--, 400);
+				}
+			};
 		}
+		if (window.pendingRequests === 0) document.dispatchEvent(new Event("visibilitychange"));
 		return false;
 	})()`, selector, wanted))
 }
