@@ -77,6 +77,24 @@ func testDriftAfterRollback(f rollbackFixture) {
 	}
 }
 
+// directUntilNoConflict is like direct, but retries a conflict. "kubectl replace" reads the resource version before it
+// writes, and the Deployment controller can update the status in between.
+func (f rollbackFixture) directUntilNoConflict(stdin, command string) {
+	f.t.Helper()
+	arguments := append([]string{"--kubeconfig", f.env.Clusters[0].Kubeconfig, "-n", f.name},
+		strings.Fields(command)...)
+	must.NoError(f.t, testenv.Wait(must.Context(f.t, time.Minute), func(context.Context) error {
+		code, output := runProgram(f.t, f.env.Kubectl, stdin, arguments...)
+		if strings.Contains(output, "the object has been modified") {
+			return errors.New(output)
+		}
+		if code != 0 {
+			f.t.Fatalf("kubectl %s: %s", command, output)
+		}
+		return nil
+	}))
+}
+
 func testDriftOfOtherWriters(f rollbackFixture) {
 	deployed := rollbackWorkload("Deployment", "1", `"replicas":2,`, "")
 	edited := strings.Replace(deployed, "web:1", "web:hot", 1)
@@ -86,7 +104,7 @@ func testDriftOfOtherWriters(f rollbackFixture) {
 	} {
 		f.change(deployed, "apply -f -", 0)
 		f.expectDrift(0, "No drift")
-		f.direct(edited, command)
+		f.directUntilNoConflict(edited, command)
 		f.expectDrift(1, "image 1 → hot")
 	}
 	f.change(deployed, "apply -f -", 0)
