@@ -43,6 +43,10 @@ type quickstart struct {
 	env     []string
 	bridges string
 	config  *clientcmdapi.Config
+	// database and cache select Clouddriver's storage, as in testenv.Options.
+	database, cache string
+	// bridgeDatabase is passed to spinnakerPod.
+	bridgeDatabase string
 }
 
 // newQuickstart applies the user's Spinnaker to a namespace, which is also the namespace of the current context.
@@ -165,10 +169,12 @@ func (q *quickstart) startSpinnaker(useImages func(*Pod)) (*testenv.Env, *spinna
 	pod := newSpinnakerPod(t, installPath{deployment: func(*testing.T) (*appsv1.Deployment, []*object) {
 		return deployment, all
 	}})
+	pod.bridgeDatabase = q.bridgeDatabase
 	useImages(pod.Pod)
 	pod.stopOnCleanup()
 	versions := testenv.Versions()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: versions[len(versions)-1], Orca: true,
+		Database: q.database, Cache: q.cache,
 		Cluster: testenv.EmbeddedCluster, WithoutFairlead: true, Configure: pod.configure})
 	must.NoError(t, pod.configureError())
 	newBalancer(t, q.bridges, pod.bridge.Agents)

@@ -42,8 +42,11 @@ type spinnakerPod struct {
 	stopBridge   context.CancelFunc
 	bridgeExited chan error
 
-	// passwordFile is the path of the database password in the bridge's container.
-	passwordFile string
+	// generatedDSN is the bridge's DSN in the manifests. passwordFile is the path of its password in the container.
+	generatedDSN, passwordFile string
+
+	// bridgeDatabase is the admin DSN of a separate PostgreSQL server for the bridge. It is empty in SQL mode.
+	bridgeDatabase string
 
 	// extraUserSQL holds statements that create additional database users.
 	extraUserSQL []string
@@ -96,6 +99,7 @@ func newNamedPod(t *testing.T, path installPath, name string, keys *object) *spi
 		p.bridgePod = &Pod{Spec: path.bridges(t, all).Spec.Template.Spec, Namespace: "spinnaker", Objects: all,
 			Dir: t.TempDir(), Programs: built, Ports: p.Ports}
 	}
+	p.generatedDSN = bridgeVariable(t, p.bridgePod, "FAIRLEAD_DATABASE_DSN")
 	p.passwordFile = bridgeVariable(t, p.bridgePod, "FAIRLEAD_DATABASE_PASSWORD_FILE")
 	programsHere["clouddriver-plugin"] = append(built["clouddriver-plugin"], "-from", image,
 		"-to", p.Path("/opt/plugin/target"))
@@ -194,6 +198,9 @@ func (p *spinnakerPod) createPluginCertificate() error {
 // setUpDatabase creates the bridge's database user with the privileges that Spinnaker's guide grants to
 // clouddriver_migrate, and points the bridge at the server.
 func (p *spinnakerPod) setUpDatabase(config map[string]any) error {
+	if testenv.IsPostgresDSN(p.generatedDSN) {
+		return p.setUpPostgres(config)
+	}
 	pool, _, err := unstructured.NestedMap(config, "sql", "connectionPools", "default")
 	if err != nil {
 		return err
