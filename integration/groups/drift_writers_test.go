@@ -77,9 +77,9 @@ func testDriftAfterRollback(f rollbackFixture) {
 	}
 }
 
-// directUntilNoConflict is like direct, but retries a conflict. "kubectl replace" reads the resource version before it
-// writes, and the Deployment controller can update the status in between.
-func (f rollbackFixture) directUntilNoConflict(stdin, command string) {
+// retryOnConflict runs kubectl on the first member, and retries after a conflict. "kubectl replace" reads the resource
+// version before it writes, and the Deployment controller can update the status in between.
+func (f rollbackFixture) retryOnConflict(stdin, command string) {
 	f.t.Helper()
 	arguments := append([]string{"--kubeconfig", f.env.Clusters[0].Kubeconfig, "-n", f.name},
 		strings.Fields(command)...)
@@ -104,7 +104,7 @@ func testDriftOfOtherWriters(f rollbackFixture) {
 	} {
 		f.change(deployed, "apply -f -", 0)
 		f.expectDrift(0, "No drift")
-		f.directUntilNoConflict(edited, command)
+		f.retryOnConflict(edited, command)
 		f.expectDrift(1, "image 1 → hot")
 	}
 	f.change(deployed, "apply -f -", 0)

@@ -56,8 +56,7 @@ type AccountsHandler struct {
 	// pending. It covers only accounts that this bridge caches.
 	KindSyncStatus func(account string) (live, pending []string)
 	// QueryPeerKindStatus queries the other bridges for the synced and the pending kinds of accounts. It calls found
-	// for
-	// each account that another bridge caches.
+	// for each account that another bridge caches.
 	QueryPeerKindStatus func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
