@@ -16,6 +16,7 @@ import (
 // stockAccount is an account of Clouddriver's built-in Kubernetes provider.
 type stockAccount struct {
 	name, kubeconfig, kubectl string
+	permissions               Permissions
 }
 
 // clouddriverComponent holds the settings that a Clouddriver is started with.
@@ -26,6 +27,8 @@ type clouddriverComponent struct {
 	port          int
 	database      *database
 	stockAccounts []stockAccount
+	// fiat and front50 are nil unless authorization is enabled.
+	fiat, front50 *Service
 	// redisPort is the port of the Redis server that replaces the database, or 0.
 	redisPort int
 	// pluginJar is empty if Clouddriver runs without the plugin. bridgeURL and secretFile identify the bridge's plugin
@@ -63,33 +66,20 @@ func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 
 // config returns clouddriver.yml: a minimal configuration with the Kubernetes provider and SQL storage.
 func (c *clouddriverComponent) config() map[string]any {
-	pool := func(overrides map[string]any) map[string]any {
-		settings := map[string]any{
-			"jdbcUrl": "jdbc:mysql://" + loopback(c.database.port) + "/" + databaseName,
-			"user":    clouddriverUser, "password": c.database.password,
-		}
-		if c.database.kind == PostgresDatabase {
-			settings["jdbcUrl"] = "jdbc:postgresql://" + loopback(c.database.port) + "/" + databaseName
-			settings["dialect"] = "POSTGRES"
-		}
-		if c.distribution.Generation == build.Jakarta && c.database.kind == MariaDBDatabase {
-			// Without this setting, the newer generation sends MySQL-only statements to MariaDB. The health check
-			// reports UP, but no row is written.
-			settings["dialect"] = "MARIADB"
-		}
-		for key, value := range overrides {
-			settings[key] = value
-		}
-		return settings
+	pool := func() map[string]any {
+		return c.database.connectionPool(databaseName, clouddriverUser, c.distribution.Generation)
 	}
+	defaultPool := pool()
+	defaultPool["default"] = true
+	pools := map[string]any{"default": defaultPool, "tasks": pool()}
 	accounts := []any{}
 	for _, account := range c.stockAccounts {
-		accounts = append(accounts, map[string]any{
+		accounts = append(accounts, account.permissions.applyTo(map[string]any{
 			"name": account.name, "kubeconfigFile": account.kubeconfig, "kubectlExecutable": account.kubectl,
 			// Both settings cost kubectl calls at startup and are useless here: the account has all permissions, and
 			// there is no metrics server.
 			"checkPermissionsOnStartup": false, "metrics": false,
-		})
+		}))
 	}
 	disabled := map[string]any{"enabled": false}
 	config := map[string]any{
@@ -100,22 +90,31 @@ func (c *clouddriverComponent) config() map[string]any {
 			"aop": map[string]any{"auto": false}},
 		"kubernetes": map[string]any{"enabled": true, "accounts": accounts},
 		"sql": map[string]any{
-			"enabled":        true,
-			"taskRepository": map[string]any{"enabled": true},
-			"cache":          map[string]any{"enabled": true, "readBatchSize": 500, "writeBatchSize": 300},
-			"scheduler":      map[string]any{"enabled": true},
-			"connectionPools": map[string]any{
-				"default": pool(map[string]any{"default": true}),
-				"tasks":   pool(nil),
-			},
-			"migration": pool(nil),
+			"enabled":         true,
+			"taskRepository":  map[string]any{"enabled": true},
+			"cache":           map[string]any{"enabled": true, "readBatchSize": 500, "writeBatchSize": 300},
+			"scheduler":       map[string]any{"enabled": true},
+			"connectionPools": pools,
+			"migration":       pool(),
 		},
 		"redis": map[string]any{"enabled": false, "cache": disabled, "scheduler": disabled, "taskRepository": disabled},
-		// Neither service exists, but Clouddriver does not start without their addresses.
+		// Clouddriver does not start without these addresses, even if neither service exists.
 		"services": map[string]any{
 			"fiat":    map[string]any{"baseUrl": "http://fiat.invalid"},
 			"front50": map[string]any{"baseUrl": "http://front50.invalid"},
 		},
+	}
+	if c.fiat != nil {
+		config["services"] = map[string]any{"fiat": c.fiat.endpoint(), "front50": c.front50.endpoint()}
+		// Authorization checks use Spring's proxies, which must be created as in production.
+		delete(config["spring"].(map[string]any), "aop")
+		if c.redisPort == 0 {
+			pools["accounts"] = pool()
+			config["account"] = map[string]any{"storage": map[string]any{"enabled": true,
+				"kubernetes": map[string]any{"enabled": true}}}
+			config["credentials"] = map[string]any{"poller": map[string]any{"enabled": true,
+				"types": map[string]any{"kubernetes": map[string]any{"reloadFrequencyMs": 1000}}}}
+		}
 	}
 	extensibility := map[string]any{"plugins-root-path": c.file("plugins"), "enable-default-repositories": false}
 	if c.pluginJar != "" {

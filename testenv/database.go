@@ -69,6 +69,21 @@ func (d *database) dsn(user string) string {
 	return cfg.FormatDSN()
 }
 
+// connectionPool returns the settings with which a Spinnaker service connects to the named database.
+func (d *database) connectionPool(name, user string, generation build.Generation) map[string]any {
+	address := loopback(d.port) + "/" + name
+	settings := map[string]any{"jdbcUrl": "jdbc:mysql://" + address, "user": user, "password": d.password}
+	if d.kind == PostgresDatabase {
+		settings["jdbcUrl"], settings["dialect"] = "jdbc:postgresql://"+address, "POSTGRES"
+	}
+	if generation == build.Jakarta && d.kind == MariaDBDatabase {
+		// Without this setting, the newer generation sends MySQL-only statements to MariaDB. The health check reports
+		// UP, but no row is written.
+		settings["dialect"] = "MARIADB"
+	}
+	return settings
+}
+
 // The kinds of database servers.
 const (
 	MariaDBDatabase  = "mariadb"

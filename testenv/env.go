@@ -29,10 +29,13 @@ type Env struct {
 	MySQL        MySQLServer   `json:"mysql"`
 	// CacheRedis is the HOST:PORT of Clouddriver's Redis server. It is empty unless Options.Cache is RedisCache.
 	CacheRedis string `json:"cacheRedis,omitempty"`
-	// Orca is nil in an environment without one.
-	Orca *Orca `json:"orca,omitempty"`
-	// Gate is nil in an environment without one.
-	Gate *Gate `json:"gate,omitempty"`
+	// Orca, Gate, Fiat and Front50 are nil unless the environment runs the real service.
+	Orca    *Service `json:"orca,omitempty"`
+	Gate    *Service `json:"gate,omitempty"`
+	Fiat    *Service `json:"fiat,omitempty"`
+	Front50 *Service `json:"front50,omitempty"`
+	// Users maps the names of Fiat's users to their roles.
+	Users map[string][]string `json:"users,omitempty"`
 	// Vault is nil in an environment without one.
 	Vault    *VaultServer  `json:"vault,omitempty"`
 	Clusters []KubeCluster `json:"clusters"`
@@ -48,7 +51,7 @@ type Env struct {
 	dir            string
 	table          *process.Table
 	diesWithParent bool
-	mu             sync.Mutex // guards the PIDs above
+	mu             sync.Mutex // serializes calls to update
 }
 
 // Clouddriver describes a running Clouddriver. URL is the base of its REST API.

@@ -28,6 +28,8 @@ import (
 type bridgeComponent struct {
 	// polling selects polling mode.
 	polling bool
+	// fiat is nil unless authorization is enabled.
+	fiat *Service
 
 	index                                         int
 	name, dir, log, keyFile                       string
@@ -86,6 +88,9 @@ func (b *bridgeComponent) config() map[string]any {
 		"admin":    map[string]any{"address": loopback(b.adminPort), "tokenFile": b.file("admin-token")},
 		"metrics":  map[string]any{"address": loopback(b.metricsPort)},
 		"log":      map[string]any{"level": "info", "format": "text"},
+	}
+	if b.fiat != nil {
+		config["fiat"] = map[string]any{"url": b.fiat.URL}
 	}
 	if b.polling {
 		config["cache"] = map[string]any{"mode": "polling"}
@@ -205,12 +210,24 @@ type agentComponent struct {
 	port, metricsPort int
 	bridgeAddress     string // HOST:PORT
 	account           string
+	permissions       Permissions
 	configure         func(config map[string]any) // optional final changes to the configuration
 }
 
 func (a *agentComponent) file(name string) string { return filepath.Join(a.dir, name) }
 
 func (a *agentComponent) adminURL() string { return "http://" + loopback(a.port) }
+
+func (a *agentComponent) info(cluster string, pid int) Agent {
+	return Agent{
+		Cluster: cluster,
+		Admin:   a.adminURL(),
+		Metrics: "http://" + loopback(a.metricsPort) + "/metrics",
+		Config:  a.file("armory-agent.yml"),
+		PID:     pid,
+		Log:     a.log,
+	}
+}
 
 // config returns armory-agent.yml.
 func (a *agentComponent) config(pin string) map[string]any {
@@ -223,7 +240,7 @@ func (a *agentComponent) config(pin string) map[string]any {
 			"backoff": map[string]any{"maxDelay": int64(10 * time.Second)},
 		},
 		"kubernetes": map[string]any{"accounts": []any{
-			map[string]any{"name": a.account, "kubeconfigFile": a.file("kubeconfig")},
+			a.permissions.applyTo(map[string]any{"name": a.account, "kubeconfigFile": a.file("kubeconfig")}),
 		}},
 		"server":     map[string]any{"host": "127.0.0.1", "port": a.port},
 		"prometheus": map[string]any{"enabled": true, "port": a.metricsPort},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,7 +71,7 @@ func probe(ctx context.Context, health string) error {
 
 // startupTimeout returns how long a component may take to become ready. Clouddriver needs a minute on a busy machine.
 func startupTimeout(component string) time.Duration {
-	if strings.HasPrefix(component, "clouddriver") || component == "orca" || component == "gate" {
+	if strings.HasPrefix(component, "clouddriver") || slices.Contains(serviceNames(), component) {
 		return 5 * time.Minute
 	}
 	return 2 * time.Minute

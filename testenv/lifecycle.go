@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -20,12 +21,17 @@ import (
 // seconds, or twice that on a busy machine.
 const shutdownGracePeriod = 20 * time.Second
 
+// Components returns the names of the components that can be stopped and restarted.
+func Components() []string {
+	return append([]string{"agent", "bridge", "clouddriver", "mysql"}, serviceNames()...)
+}
+
 // Restart stops a component and starts it again with the same configuration and ports. It returns when all components
 // are healthy; for example, an agent is unhealthy until it has reconnected to a restarted bridge. If another component
 // is stopped, it waits only for the restarted one.
 //
-// component is agent, bridge, clouddriver, mysql or orca, and n is its zero-based index in env.json. With kill, the
-// component gets no graceful shutdown.
+// component is one of Components, and n is its zero-based index in env.json. With kill, the component gets no graceful
+// shutdown.
 func (e *Env) Restart(ctx context.Context, component string, n int, kill bool) error {
 	if err := e.Stop(ctx, component, n, kill); err != nil {
 		return err
@@ -132,14 +138,14 @@ func (e *Env) Start(ctx context.Context, component string, n int) error {
 // findProcess returns the process of a restartable component.
 func (e *Env) findProcess(component string, n int) (*process.Process, error) {
 	counts := map[string]int{"agent": len(e.Agents), "bridge": len(e.Bridges), "mysql": 1,
-		"clouddriver": len(e.Clouddrivers), "orca": 0}
-	if e.Orca != nil {
-		counts["orca"] = 1
+		"clouddriver": len(e.Clouddrivers)}
+	count := counts[component]
+	if e.service(component) != nil {
+		count = 1
 	}
-	count, ok := counts[component]
 	switch {
-	case !ok:
-		return nil, fmt.Errorf("no part %q: choose agent, bridge, clouddriver, mysql or orca", component)
+	case !slices.Contains(Components(), component):
+		return nil, fmt.Errorf("no part %q: choose %s", component, strings.Join(Components(), ", "))
 	case count == 0:
 		return nil, fmt.Errorf("this environment has no %s", component)
 	case n < 0 || n >= count:
@@ -150,15 +156,34 @@ func (e *Env) findProcess(component string, n int) (*process.Process, error) {
 
 // processName returns the name of a component's process.
 func processName(component string, n int) string {
-	if component == "mysql" || component == "orca" || component == "clouddriver" && n == 0 {
+	if component == "mysql" || slices.Contains(serviceNames(), component) || component == "clouddriver" && n == 0 {
 		return component
 	}
 	return component + "-" + strconv.Itoa(n)
 }
 
-// setPID records a component's new PID in e and in env.json. It rereads env.json first, because another process may
-// have changed other PIDs.
+// setPID records a component's new PID.
 func (e *Env) setPID(ctx context.Context, component string, n, pid int) error {
+	return e.update(ctx, func(env *Env) {
+		switch component {
+		case "agent":
+			env.Agents[n].PID = pid
+		case "bridge":
+			env.Bridges[n].PID = pid
+		case "clouddriver":
+			env.Clouddrivers[n].PID = pid
+			env.Clouddriver = &env.Clouddrivers[0]
+		case "mysql":
+			env.MySQL.PID = pid
+		default:
+			env.service(component).PID = pid
+		}
+	})
+}
+
+// update applies a change to e and to env.json. It rereads env.json first, because another process may have changed
+// other fields.
+func (e *Env) update(ctx context.Context, change func(*Env)) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -176,21 +201,8 @@ func (e *Env) setPID(ctx context.Context, component string, n, pid int) error {
 	if err != nil {
 		return err
 	}
-	for _, env := range []*Env{e, stored} {
-		switch component {
-		case "agent":
-			env.Agents[n].PID = pid
-		case "bridge":
-			env.Bridges[n].PID = pid
-		case "clouddriver":
-			env.Clouddrivers[n].PID = pid
-			env.Clouddriver = &env.Clouddrivers[0]
-		case "mysql":
-			env.MySQL.PID = pid
-		case "orca":
-			env.Orca.PID = pid
-		}
-	}
+	change(e)
+	change(stored)
 	return stored.write()
 }
 

@@ -40,10 +40,19 @@ type Options struct {
 	// Stock adds a second account for each cluster, NAME-stock, that Clouddriver's built-in provider serves with
 	// kubectl.
 	Stock bool `json:"stock"`
-	// Orca adds a real Orca, with Redis and a fake Front50, that runs pipelines on the first Clouddriver.
+	// Orca adds a real Orca that runs pipelines on the first Clouddriver. Without Fiat, its Front50 is a fake.
 	Orca bool `json:"orca,omitempty"`
 	// Gate adds a real Gate in front of the first Clouddriver. It implies Orca.
 	Gate bool `json:"gate,omitempty"`
+	// Fiat adds a real Fiat and Front50, and enables authorization in all services and Clouddriver's account storage.
+	// Env.Users lists the users.
+	Fiat bool `json:"fiat,omitempty"`
+	// Permissions sets the permissions of the clusters' agent and stock accounts, by account name. With Fiat, the
+	// other accounts of the clusters have DefaultPermissions.
+	Permissions map[string]Permissions `json:"permissions,omitempty"`
+	// ConfigureService, if set, modifies the configuration of "fiat", "front50", "orca" and "gate". It is called
+	// concurrently.
+	ConfigureService func(name string, config map[string]any) `json:"-"`
 	// Clusters is the number of clusters, each with an agent. The default is 1.
 	Clusters int `json:"clusters"`
 	// ExtraClusters names additional clusters, which follow the others in Env.Clusters. Each has an agent and no stock
@@ -203,6 +212,9 @@ func (o *Options) validate() error {
 	if o.Orca && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
 		return errors.New("an Orca needs a Clouddriver")
 	}
+	if o.Fiat && (o.Clouddriver == NoClouddriver || o.Clouddriver == PluginHost) {
+		return fmt.Errorf("--fiat needs a Clouddriver: set --clouddriver to a release instead of %q", o.Clouddriver)
+	}
 	if o.Stock && o.WithoutKubectl {
 		return errors.New("a stock account needs kubectl")
 	}
@@ -215,12 +227,11 @@ func (o *Options) validate() error {
 // isEnvEntry reports whether name is a file or directory that an environment creates.
 func isEnvEntry(name string) bool {
 	switch name {
-	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", cacheRedisName, "logs", "kubectl",
-		lockFile:
+	case envFile, processesDir, "mysql", "vault", "clouddriver", "redis", cacheRedisName, "logs", "kubectl", lockFile:
 		return true
 	}
 	return strings.HasPrefix(name, "cluster-") || strings.HasPrefix(name, "clouddriver-") ||
-		strings.HasPrefix(name, "bridge-") || strings.HasPrefix(name, "agent-")
+		strings.HasPrefix(name, "bridge-") || strings.HasPrefix(name, "agent-") || slices.Contains(serviceNames(), name)
 }
 
 // cleanDir removes the files of a previous environment from dir. It returns an error if dir is neither empty nor an

@@ -32,6 +32,29 @@ func Redis(t testing.TB) string {
 	return loopback(port)
 }
 
+// startRedis starts a Redis server as the component with the given name, and waits until it responds.
+func (u *launcher) startRedis(ctx context.Context, name string, port int) error {
+	u.progress.Update(name, "starting")
+	dir := u.file(name)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	spec, err := redisSpec(ctx, u.cache, dir, u.logPath(name), port)
+	if err != nil {
+		return err
+	}
+	spec.Name = name
+	p, err := u.start(ctx, spec)
+	if err != nil {
+		return err
+	}
+	if err := awaitHealthy(ctx, p); err != nil {
+		return err
+	}
+	u.progress.Finish(name, "ready on %s", loopback(port))
+	return nil
+}
+
 // redisSpec returns the process of a Redis server that runs in dir and keeps its data only in memory.
 func redisSpec(ctx context.Context, cache *build.Cache, dir, log string, port int) (process.Spec, error) {
 	program, err := cache.Tool(ctx, build.Redis())

@@ -14,28 +14,13 @@ import (
 // sqlConfigFile holds the configuration that MoveToSQLCache activates.
 const sqlConfigFile = "clouddriver-with-sql.yml"
 
-// cacheRedisName is the name of the Redis server that holds Clouddriver's cache. Orca has its own server.
+// cacheRedisName is the name of the Redis server that holds Clouddriver's cache. Other services share a second one.
 const cacheRedisName = "redis-cache"
 
 func (u *launcher) startCacheRedis(ctx context.Context) error {
-	u.progress.Update(cacheRedisName, "starting")
-	dir := u.file(cacheRedisName)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := u.startRedis(ctx, cacheRedisName, u.cacheRedisPort); err != nil {
 		return err
 	}
-	spec, err := redisSpec(ctx, u.cache, dir, u.logPath(cacheRedisName), u.cacheRedisPort)
-	if err != nil {
-		return err
-	}
-	spec.Name = cacheRedisName
-	p, err := u.start(ctx, spec)
-	if err != nil {
-		return err
-	}
-	if err := awaitHealthy(ctx, p); err != nil {
-		return err
-	}
-	u.progress.Finish(cacheRedisName, "ready on %s", loopback(u.cacheRedisPort))
 	u.cacheRedisReady.set(struct{}{})
 	return nil
 }

@@ -29,7 +29,10 @@ type REST struct {
 // REST returns a client for the environment's Clouddriver. It panics if the environment has no Clouddriver.
 func (e *Env) REST() *REST { return &REST{URL: e.Clouddriver.URL} }
 
-// StatusError is a response with a status other than 200.
+// RESTAs is like REST, but the client calls Clouddriver as user.
+func (e *Env) RESTAs(user string) *REST { return newUserClient(e.Clouddriver.URL, user) }
+
+// StatusError is a response with a status other than 2xx.
 type StatusError struct {
 	Method, Path string
 	Code         int
@@ -69,7 +72,7 @@ func (r *REST) Do(ctx context.Context, method, path string, body, out any) error
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, path, err)
 	}
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode/100 != 2 {
 		return &StatusError{Method: method, Path: path, Code: response.StatusCode, Body: string(text)}
 	}
 	if out == nil {

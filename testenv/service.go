@@ -1,6 +1,8 @@
 package testenv
 
 import (
+	"context"
+	"net/http"
 	"os"
 	"path/filepath"
 
@@ -8,6 +10,109 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 	"go.yaml.in/yaml/v3"
 )
+
+// Service describes a running Spinnaker service other than Clouddriver. URL is the base of its REST API.
+type Service struct {
+	URL     string `json:"url"`
+	Version string `json:"version"`
+	PID     int    `json:"pid"`
+	Log     string `json:"log"`
+
+	// These fields are set only in the process that started the environment.
+	name         string
+	port         int
+	distribution *build.Distribution
+}
+
+// REST returns a client that calls the service as user.
+func (s *Service) REST(user string) *REST { return newUserClient(s.URL, user) }
+
+func newUserClient(url, user string) *REST {
+	return &REST{URL: url, Header: http.Header{"X-Spinnaker-User": {user}}}
+}
+
+// serviceNames returns the component names of all services.
+func serviceNames() []string { return []string{"fiat", "front50", "orca", "gate"} }
+
+// service returns the service with a component name, or nil if the environment has none.
+func (e *Env) service(name string) *Service {
+	return map[string]*Service{"fiat": e.Fiat, "front50": e.Front50, "orca": e.Orca, "gate": e.Gate}[name]
+}
+
+// endpoint returns the settings with which other services reach s. If s is nil, the settings disable the service.
+func (s *Service) endpoint() map[string]any {
+	if s == nil {
+		return disabledEndpoint()
+	}
+	return map[string]any{"enabled": true, "baseUrl": s.URL}
+}
+
+// disabledEndpoint returns the settings of a disabled service, which must have an address. Nothing listens on port 1.
+func disabledEndpoint() map[string]any {
+	return map[string]any{"enabled": false, "baseUrl": "http://" + loopback(1)}
+}
+
+// addServices locates the requested services and allocates their ports.
+func (u *launcher) addServices(ctx context.Context) (err error) {
+	add := func(name string, requested bool) *Service {
+		if !requested || err != nil {
+			return nil
+		}
+		s := &Service{name: name, Log: u.logPath(name)}
+		if s.distribution, err = u.cache.Service(ctx, name); err != nil {
+			return nil
+		}
+		s.port, err = freePort()
+		s.URL, s.Version = "http://"+loopback(s.port), s.distribution.Version
+		return s
+	}
+	u.env.Fiat, u.env.Front50 = add("fiat", u.options.Fiat), add("front50", u.options.Fiat)
+	u.env.Orca, u.env.Gate = add("orca", u.options.Orca), add("gate", u.options.Gate)
+	return err
+}
+
+// startService starts a service on loopback, without remote plugin repositories, and waits until it is healthy.
+func (u *launcher) startService(ctx context.Context, s *Service, settings map[string]any) error {
+	u.progress.Update(s.name, "starting")
+	java, err := u.cache.Tool(ctx, build.Java())
+	if err != nil {
+		return err
+	}
+	dir := u.file(s.name)
+	settings["server"] = map[string]any{"address": "127.0.0.1", "port": s.port}
+	settings["spinnaker"] = map[string]any{"extensibility": map[string]any{
+		"plugins-root-path": filepath.Join(dir, "plugins"), "enable-default-repositories": false,
+	}}
+	if u.options.ConfigureService != nil {
+		u.options.ConfigureService(s.name, settings)
+	}
+	spec, err := installService(s.name, dir, java, s.distribution, settings)
+	if err != nil {
+		return err
+	}
+	spec.Log, spec.Health = s.Log, s.URL+"/health"
+	p, err := u.start(ctx, spec)
+	if err != nil {
+		return err
+	}
+	s.PID = p.PID
+	if err := awaitHealthy(ctx, p); err != nil {
+		return err
+	}
+	u.progress.Finish(s.name, "ready on %s", s.URL)
+	return nil
+}
+
+// startServiceRedis starts the Redis server that Orca, Gate and Fiat share. Redis is a separate process, so running
+// pipelines and permissions survive a restart of a service.
+func (u *launcher) startServiceRedis(ctx context.Context) error {
+	port, err := freePort()
+	if err != nil {
+		return err
+	}
+	u.redisURL = "redis://" + loopback(port)
+	return u.startRedis(ctx, "redis", port)
+}
 
 // installService writes the files that a Spinnaker service reads to dir. It returns the service's process, without
 // its log file and health check.

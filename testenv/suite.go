@@ -57,11 +57,10 @@ func (e *Env) showLogs(t testing.TB) {
 	for _, clouddriver := range e.Clouddrivers {
 		logs = append(logs, clouddriver.Log)
 	}
-	if e.Orca != nil {
-		logs = append(logs, e.Orca.Log)
-	}
-	if e.Gate != nil {
-		logs = append(logs, e.Gate.Log)
+	for _, name := range serviceNames() {
+		if service := e.service(name); service != nil {
+			logs = append(logs, service.Log)
+		}
 	}
 	for _, log := range logs {
 		t.Logf("end of %s:\n%s", log, tailLog(log))

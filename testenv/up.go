@@ -57,8 +57,6 @@ type launcher struct {
 
 	database     *database
 	vault        *vaultComponent // nil unless requested
-	orca         *orcaComponent  // nil unless requested
-	gate         *gateComponent  // nil unless requested
 	mysqlReady   *future[struct{}]
 	kubectl      *future[string]
 	bridges      []*bridgeComponent
@@ -67,6 +65,10 @@ type launcher struct {
 	// cacheRedisPort is the port of Clouddriver's Redis server, or 0. cacheRedisReady is set when it responds.
 	cacheRedisPort  int
 	cacheRedisReady *future[struct{}]
+
+	// redisURL is the Redis server of Orca, Gate and Fiat. front50URL belongs to the real Front50 or the fake.
+	redisURL   string
+	front50URL *future[string]
 }
 
 // clusterComponent holds the settings of a cluster and its agents.
@@ -91,6 +93,7 @@ func newLauncher(options Options) (*launcher, error) {
 		progress:   progress.New(options.Progress),
 		mysqlReady: newFuture[struct{}](),
 		kubectl:    newFuture[string](),
+		front50URL: newFuture[string](),
 
 		cacheRedisReady: newFuture[struct{}](),
 		env: &Env{
@@ -183,21 +186,6 @@ func newLauncher(options Options) (*launcher, error) {
 		u.env.Clouddrivers = append(u.env.Clouddrivers, Clouddriver{URL: c.url(), Log: c.log})
 	}
 	u.env.Clouddriver = &u.env.Clouddrivers[0]
-	if options.Orca {
-		if u.orca, err = newOrcaComponent(u.file("orca"), u.logPath("orca"), u.env.Clouddriver.URL); err != nil {
-			return nil, err
-		}
-	}
-	if options.Gate {
-		u.gate = &gateComponent{dir: u.file("gate"), log: u.logPath("gate"), orca: u.orca}
-		if u.gate.port, err = freePort(); err != nil {
-			return nil, err
-		}
-		if u.gate.distribution, err = build.Gate(); err != nil {
-			return nil, err
-		}
-		u.env.Gate = &Gate{URL: u.gate.url(), Version: u.gate.distribution.Version, Log: u.gate.log}
-	}
 	return u, nil
 }
 
@@ -253,13 +241,14 @@ func (u *launcher) addCluster(n int) error {
 
 // run starts all components concurrently, and writes env.json when they are ready.
 func (u *launcher) run(outer context.Context) error {
-	if u.orca != nil {
-		// A missing Orca is reported before anything is built or started.
-		var err error
-		if u.orca.distribution, err = u.cache.Orca(outer); err != nil {
-			return err
+	// A missing service is reported before anything is built or started.
+	if err := u.addServices(outer); err != nil {
+		return err
+	}
+	if u.options.Orca || u.options.Fiat {
+		if err := u.startServiceRedis(outer); err != nil {
+			return fmt.Errorf("redis: %w", err)
 		}
-		u.env.Orca = &Orca{URL: u.orca.url(), Version: u.orca.distribution.Version, Log: u.orca.log}
 	}
 	if err := u.chooseCluster(outer); err != nil {
 		return err
@@ -305,16 +294,27 @@ func (u *launcher) run(outer context.Context) error {
 	for _, c := range u.clouddrivers {
 		launch("clouddriver", func(ctx context.Context) error { return u.startClouddriver(ctx, c) })
 	}
-	if u.orca != nil {
+	if u.options.Fiat {
+		launch("front50", u.startFront50)
+	} else if u.options.Orca {
+		launch("fake-front50", u.startFakeFront50)
+	}
+	if u.options.Orca {
 		launch("orca", u.startOrca)
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if u.gate != nil {
-		if err := u.startGate(outer); err != nil {
-			return fmt.Errorf("gate: %w", err)
-		}
+	// Fiat and Gate load Clouddriver's accounts when they start.
+	group, ctx = errgroup.WithContext(outer)
+	if u.options.Fiat {
+		launch("fiat", u.startFiat)
+	}
+	if u.options.Gate {
+		launch("gate", u.startGate)
+	}
+	if err := group.Wait(); err != nil {
+		return err
 	}
 	return u.finish(outer)
 }

@@ -43,6 +43,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 		}
 		b.keyFile = first.keyFile
 	}
+	b.fiat = u.env.Fiat
 	spec, err := b.install(program)
 	if err != nil {
 		return err
@@ -96,6 +97,7 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 	agent := &agentComponent{
 		name: name, dir: u.file(name), log: u.logPath(name), port: c.agentPorts[2*i], metricsPort: c.agentPorts[2*i+1],
 		bridgeAddress: address, account: c.name, configure: u.options.ConfigureAgent,
+		permissions: u.options.accountPermissions(c.name),
 	}
 	token, pin, err := createEnrollmentToken(ctx, bridge, agent.accountNames())
 	if err != nil {
@@ -111,14 +113,7 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 	if err != nil {
 		return err
 	}
-	u.env.Agents[n] = Agent{
-		Cluster: c.name,
-		Admin:   agent.adminURL(),
-		Metrics: "http://" + loopback(agent.metricsPort) + "/metrics",
-		Config:  agent.file("armory-agent.yml"),
-		PID:     p.PID,
-		Log:     agent.log,
-	}
+	u.env.Agents[n] = agent.info(c.name, p.PID)
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
@@ -170,6 +165,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	if u.options.Pod {
 		c.pod = &podSimulator{dir: c.file("pod"), kubeconfig: c.stockAccounts[0].kubeconfig}
 	}
+	c.fiat, c.front50 = u.env.Fiat, u.env.Front50
 	spec, err := c.install()
 	if err != nil {
 		return err
@@ -215,7 +211,7 @@ func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverCompo
 			return err
 		}
 		c.stockAccounts = append(c.stockAccounts, stockAccount{name: cluster.name + "-stock", kubeconfig: kubeconfig,
-			kubectl: kubectl})
+			kubectl: kubectl, permissions: u.options.accountPermissions(cluster.name + "-stock")})
 	}
 	return nil
 }

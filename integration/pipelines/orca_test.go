@@ -3,7 +3,6 @@ package pipelines
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -76,12 +75,7 @@ func (o *orcaClient) start(ctx context.Context, name string, stages []object) (s
 }
 
 func (o *orcaClient) cancel(ctx context.Context, id string) error {
-	err := o.rest.Do(ctx, http.MethodPut, "/pipelines/"+id+"/cancel", nil, nil)
-	var status *testenv.StatusError
-	if errors.As(err, &status) && status.Code == http.StatusAccepted {
-		return nil
-	}
-	return err
+	return o.rest.Do(ctx, http.MethodPut, "/pipelines/"+id+"/cancel", nil, nil)
 }
 
 func (o *orcaClient) get(ctx context.Context, id string) (*execution, error) {

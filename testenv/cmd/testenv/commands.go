@@ -72,8 +72,9 @@ func upCommand(dir *string) *cobra.Command {
 		"add a second account for each cluster, NAME-stock, that uses the built-in provider")
 	flags.StringVar(&options.Cache, "cache", testenv.SQLCache,
 		"Clouddriver's cache: sql, or redis, which runs the bridges in polling mode")
-	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis and a fake Front50")
-	flags.BoolVar(&options.Gate, "gate", false, "start a real Gate too, from FAIRLEAD_GATE_HOME; implies --orca")
+	flags.BoolVar(&options.Orca, "orca", false, "start a real Orca too, with Redis; Front50 is a fake without --fiat")
+	flags.BoolVar(&options.Gate, "gate", false, "start a real Gate too; implies --orca")
+	flags.BoolVar(&options.Fiat, "fiat", false, "start a real Fiat and Front50 too, and enforce account permissions")
 	flags.IntVar(&options.Clusters, "clusters", 1, "number of clusters, each with an agent")
 	flags.IntVar(&options.Bridges, "bridges", 1,
 		"number of bridges, including the Clouddriver sidecars")
@@ -125,6 +126,10 @@ func printEndpoints(out io.Writer, env *testenv.Env) {
 	}
 	if env.Gate != nil {
 		row("Gate "+env.Gate.Version, env.Gate.URL)
+	}
+	if env.Fiat != nil {
+		row("Fiat "+env.Fiat.Version, env.Fiat.URL+" (users and roles in env.json)")
+		row("Front50 "+env.Front50.Version, env.Front50.URL)
 	}
 	if env.Vault != nil {
 		row("Vault", env.Vault.URL+", "+env.Vault.TLSURL+" (token in "+env.Vault.TokenFile+")")
@@ -193,10 +198,10 @@ func statusCommand(dir *string) *cobra.Command {
 func restartCommand(dir *string) *cobra.Command {
 	var kill bool
 	command := &cobra.Command{
-		Use:       "restart --dir DIR agent|bridge|clouddriver|mysql|orca [N] [--kill]",
+		Use:       "restart --dir DIR " + strings.Join(testenv.Components(), "|") + " [N] [--kill]",
 		Short:     "Restart a component and wait until it is healthy (N is its index in env.json)",
 		Args:      cobra.RangeArgs(1, 2),
-		ValidArgs: []string{"agent", "bridge", "clouddriver", "mysql", "orca"},
+		ValidArgs: testenv.Components(),
 		RunE: func(command *cobra.Command, arguments []string) error {
 			n := 0
 			if len(arguments) == 2 {

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestOrca_OrdersJarsLikeStartScript(t *testing.T) {
+func TestService_OrdersJarsLikeStartScript(t *testing.T) {
 	home := t.TempDir()
 	for name, content := range map[string]string{
 		"lib/a.jar": "", "lib/orca-web-2026.2.3.jar": "",
@@ -19,8 +19,8 @@ func TestOrca_OrdersJarsLikeStartScript(t *testing.T) {
 		must.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(home, name)), 0o700))
 		must.NoError(t, os.WriteFile(filepath.Join(home, name), []byte(content), 0o600))
 	}
-	t.Setenv(orcaHomeVariable, home)
-	orca, err := (&Cache{}).Orca(t.Context())
+	t.Setenv("FAIRLEAD_ORCA_HOME", home)
+	orca, err := (&Cache{}).Service(t.Context(), "orca")
 	must.NoError(t, err)
 	want := home + "/lib/orca-web-2026.2.3.jar:" + home + "/lib/a.jar"
 	if orca.Version != "2026.2.3" || orca.ClassPath != want {
@@ -28,22 +28,26 @@ func TestOrca_OrdersJarsLikeStartScript(t *testing.T) {
 	}
 }
 
-func TestOrca_WrongHomeIsErrorAndNotSkip(t *testing.T) {
-	t.Setenv(orcaHomeVariable, t.TempDir())
-	_, err := (&Cache{}).Orca(t.Context())
+func TestService_WrongHomeIsErrorAndNotSkip(t *testing.T) {
+	t.Setenv("FAIRLEAD_ORCA_HOME", t.TempDir())
+	_, err := (&Cache{}).Service(t.Context(), "orca")
 	var missing *MissingError
 	if err == nil || errors.As(err, &missing) || !strings.Contains(err.Error(), "lib/orca-web*.jar") {
 		t.Errorf("got %v, want an error that names the jar", err)
 	}
 }
 
-func TestOrca_MissingWithoutHomeAndDocker(t *testing.T) {
-	t.Setenv(orcaHomeVariable, "")
-	t.Setenv(orcaImageVariable, "")
+func TestService_MissingWithoutHomeAndDocker(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	_, err := (&Cache{}).Orca(t.Context())
-	var missing *MissingError
-	if !errors.As(err, &missing) || missing.Part != "orca" || !strings.Contains(err.Error(), orcaHomeVariable) {
-		t.Errorf("got %v, want a MissingError that names %s", err, orcaHomeVariable)
+	for name, prefix := range map[string]string{
+		"orca": "FAIRLEAD_ORCA", "gate": "FAIRLEAD_GATE", "fiat": "FAIRLEAD_FIAT", "front50": "FAIRLEAD_FRONT50",
+	} {
+		t.Setenv(prefix+"_HOME", "")
+		t.Setenv(prefix+"_IMAGE", "")
+		_, err := (&Cache{}).Service(t.Context(), name)
+		var missing *MissingError
+		if !errors.As(err, &missing) || missing.Part != name || !strings.Contains(err.Error(), prefix+"_HOME") {
+			t.Errorf("got %v, want a MissingError for %s that names %s_HOME", err, name, prefix)
+		}
 	}
 }

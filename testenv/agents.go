@@ -1,0 +1,81 @@
+package testenv
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// JoinAgent starts another agent, which serves Clusters[cluster] as a new account through the first bridge, and returns
+// the agent's index in Agents. It waits until the agent is ready, but not until Clouddriver or Fiat has the account. It
+// must not be called concurrently with other methods.
+func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permissions Permissions) (int, error) {
+	if cluster < 0 || cluster >= len(e.Clusters) {
+		return 0, fmt.Errorf("no cluster %d: they count from 0 to %d", cluster, len(e.Clusters)-1)
+	}
+	first, err := e.findProcess("agent", 0)
+	if err != nil {
+		return 0, err
+	}
+	kubeconfig, err := serviceAccountKubeconfig(ctx, e.Clusters[cluster].Kubeconfig, "fairlead-agent")
+	if err != nil {
+		return 0, err
+	}
+	token, pin, err := createEnrollmentToken(ctx, e.Bridges[0], []string{account})
+	if err != nil {
+		return 0, err
+	}
+	ports, err := freePorts(2)
+	if err != nil {
+		return 0, err
+	}
+	n := len(e.Agents)
+	name := processName("agent", n)
+	agent := &agentComponent{
+		name: name, dir: filepath.Join(e.dir, name), log: filepath.Join(e.dir, "logs", name+".log"), port: ports[0],
+		metricsPort: ports[1], bridgeAddress: e.Bridges[0].Agents, account: account, permissions: permissions,
+	}
+	spec, err := agent.install(first.Args[0], token, pin, kubeconfig)
+	if err != nil {
+		return 0, err
+	}
+	spec.DiesWithParent = e.diesWithParent
+	p, err := e.table.Start(spec)
+	if err != nil {
+		return 0, err
+	}
+	info := agent.info(e.Clusters[cluster].Name, p.PID)
+	if err := e.update(ctx, func(env *Env) { env.Agents = append(env.Agents, info) }); err != nil {
+		return 0, err
+	}
+	return n, awaitHealthy(ctx, p)
+}
+
+// SetAgentPermissions restarts agent n with new permissions for all of its accounts. It waits until the agent is ready,
+// but not until Clouddriver or Fiat has the permissions.
+func (e *Env) SetAgentPermissions(ctx context.Context, n int, permissions Permissions) error {
+	if err := e.Stop(ctx, "agent", n, false); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(e.Agents[n].Config)
+	if err != nil {
+		return err
+	}
+	var config map[string]any
+	if err := yaml.Unmarshal(content, &config); err != nil {
+		return err
+	}
+	for _, account := range config["kubernetes"].(map[string]any)["accounts"].([]any) {
+		permissions.applyTo(account.(map[string]any))
+	}
+	if content, err = yaml.Marshal(config); err != nil {
+		return err
+	}
+	if err := os.WriteFile(e.Agents[n].Config, content, 0o600); err != nil {
+		return err
+	}
+	return e.Start(ctx, "agent", n)
+}

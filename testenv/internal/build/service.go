@@ -1,0 +1,89 @@
+package build
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Distribution is an unpacked distribution of a Spinnaker service.
+type Distribution struct {
+	// Version is the version in the names of the jars.
+	Version    string
+	Generation Generation
+	// ClassPath lists all jars. Main is the class to start.
+	ClassPath, Main string
+}
+
+// Service returns the distribution of a Spinnaker service, such as "orca". It uses the directory in FAIRLEAD_NAME_HOME,
+// or else a Docker image: FAIRLEAD_NAME_IMAGE, or the official one. It returns a MissingError if neither variable is
+// set and the official image is not available.
+func (c *Cache) Service(ctx context.Context, name string) (*Distribution, error) {
+	prefix, title := "FAIRLEAD_"+strings.ToUpper(name), strings.ToUpper(name[:1])+name[1:]
+	homeVariable, imageVariable := prefix+"_HOME", prefix+"_IMAGE"
+	if home := os.Getenv(homeVariable); home != "" {
+		distribution, err := readDistribution(name, home)
+		if err != nil {
+			return nil, fmt.Errorf("%s=%s: %w; set it to an unpacked %s distribution (/opt/%s in official images)",
+				homeVariable, home, err, title, name)
+		}
+		return distribution, nil
+	}
+	named := os.Getenv(imageVariable)
+	image := cmp.Or(named, strings.Replace(officialImage(""), "/clouddriver:", "/"+name+":", 1))
+	home, err := c.unpackImage(ctx, imageService{
+		name: title, homeVariable: homeVariable,
+		validate: func(home string) error { _, err := readDistribution(name, home); return err },
+	}, image, named != "")
+	switch {
+	case err == nil:
+		return readDistribution(name, home)
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case named != "":
+		return nil, fmt.Errorf("%s=%s: %w", imageVariable, named, err)
+	}
+	return nil, &MissingError{
+		Part:  name,
+		Cause: err,
+		Text: title + " is missing. Set " + homeVariable + " to an unpacked distribution or " + imageVariable +
+			" to an image. Cannot use the image " + image,
+	}
+}
+
+func readDistribution(service, home string) (*Distribution, error) {
+	home, err := filepath.Abs(home)
+	if err != nil {
+		return nil, err
+	}
+	jars, err := filepath.Glob(filepath.Join(escapeGlob(home), "lib", "*.jar"))
+	if err != nil {
+		return nil, err
+	}
+	webJar := regexp.MustCompile("/" + service + `-web(?:-([^/]+))?\.jar$`)
+	web := slices.IndexFunc(jars, webJar.MatchString)
+	if web < 0 {
+		return nil, fmt.Errorf("lib/%s-web*.jar not found", service)
+	}
+	release := cmp.Or(webJar.FindStringSubmatch(jars[web])[1], "main")
+	return &Distribution{
+		Version:    release,
+		Generation: generationOf(jars, version(release)),
+		Main:       "com.netflix.spinnaker." + service + ".Main",
+		ClassPath:  strings.Join(sortJars(filepath.Join(home, "bin", service), jars), string(filepath.ListSeparator)),
+	}, nil
+}
+
+// FakeFront50 returns the fake Front50 that Orca reads from.
+func FakeFront50() Program {
+	return Program{
+		Name:    "fake-front50",
+		Package: "./testenv/cmd/fake-front50",
+		Sources: []string{"testenv/cmd/fake-front50", "go.mod"},
+	}
+}
