@@ -74,7 +74,7 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	}
 	op.Caller = &linkv1.Caller{User: m.GetUser(), Execution: m.GetExecution()}
 	ctx, cancel := context.WithTimeout(call.WithCaller(ctx, call.Caller{User: m.GetUser(),
-		Execution: m.GetExecution(), Application: m.GetApplication()}), timeout)
+		Execution: m.GetExecution(), Application: m.GetApplication(), Access: m.GetAccess()}), timeout)
 	defer cancel()
 	if m.GetPlanning() != nil {
 		return s.planningRead(ctx, m, op, mutation, out)

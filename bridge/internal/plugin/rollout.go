@@ -57,7 +57,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	}
 	send(&clouddriverv1.RolloutResponse{})
 	ctx, cancel := context.WithCancel(call.WithCaller(ctx, call.Caller{User: m.GetUser(), Execution: m.GetExecution(),
-		Application: m.GetApplication()}))
+		Application: m.GetApplication(), Access: m.GetAccess()}))
 	var keepAlive sync.WaitGroup
 	defer keepAlive.Wait()
 	defer cancel()

@@ -3,6 +3,8 @@ package call
 import (
 	"cmp"
 	"context"
+
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
 // Caller identifies the user, the pipeline execution and the Spinnaker application that requested an operation, where
@@ -11,6 +13,9 @@ type Caller struct {
 	User, Execution, Application string
 	// DisplayName replaces User in records if it is set. Agents always impersonate User.
 	DisplayName string
+	// Access limits the members that a Spinnaker user can reach through a group. It is nil for users of the admin API,
+	// which has its own roles, and for older plugins. It is not stored, because each call brings the current value.
+	Access *clouddriverv1.UserAccess `json:"-"`
 }
 
 // Actor returns the name under which the caller's operations are recorded.

@@ -119,8 +119,8 @@ type State struct {
 	// Waves lists the members in rollout order. WaveSettings has the settings of each of these waves.
 	Waves        [][]string
 	WaveSettings []groupspec.Wave
-	// WaveProblem is why the group's waves or overrides reject every rollout. It is empty if their selectors are
-	// valid for the current members.
+	// WaveProblem is why rollouts are rejected: the selectors of the waves or overrides do not fit the current members,
+	// or the members have no common role.
 	WaveProblem string
 	// HiddenReason is why the group is hidden from Clouddriver. It is empty if the group is visible.
 	HiddenReason string

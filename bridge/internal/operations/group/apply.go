@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -30,9 +31,9 @@ func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChang
 	if p.planningFailed() {
 		return rollout.Result{Problem: p.problem, NothingChanged: true}
 	}
-	// Validate the scope again, because the member's namespace and kind restrictions may have changed since the dry
-	// run.
-	if err := e.groups.validateScope(ctx, member, p.Plan); err != nil {
+	// The member's restrictions and permissions may have changed since the dry run.
+	if err := cmp.Or(e.groups.validateScope(ctx, member, p.Plan),
+		authorize(ctx, e.groups.Accounts, actionWrite, member)); err != nil {
 		return rollout.Result{Problem: problemf("%s", err), NothingChanged: true}
 	}
 	hasLedger := a.Resumed && e.waitForOriginalAgent(ctx, member, detail)

@@ -38,8 +38,8 @@
 // comparison_list.go. drift_outdated.go explains why an object cannot be checked.
 //
 // In addition to the invariants of package rollout, these hold:
-//   - A role can use a group only if it can use each member, and no member gets a change that its current namespace and
-//     kind restrictions do not allow.
+//   - A Spinnaker user reads or changes a member only if the member's current permissions allow it (authorization.go),
+//     and no member gets a change that its current namespace and kind restrictions do not allow.
 //   - Except in an undo, a wave with a selector is left out only if its members have nothing to change or no wave
 //     follows.
 //   - A member is healthy only while its objects still have the fingerprints that this rollout left.

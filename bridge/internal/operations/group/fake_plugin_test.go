@@ -145,7 +145,7 @@ func (s *stage) request(plannedWave uint32) *clouddriverv1.RolloutRequest {
 
 // call runs the stage on one bridge and answers its requests for plans. After an error, it can be called again.
 func (s *stage) call(ctx context.Context, g *Groups) (*clouddriverv1.RolloutResponse_Result, error) {
-	ctx = call.WithCaller(ctx, call.Caller{User: "ada", Execution: s.execution})
+	ctx = call.WithCaller(ctx, call.Caller{User: "ada", Execution: s.execution, Access: call.CallerOf(ctx).Access})
 	for wave := uint32(0); ; {
 		var last *clouddriverv1.RolloutResponse
 		err := g.Rollout(ctx, s.request(wave), func(frame *clouddriverv1.RolloutResponse) {

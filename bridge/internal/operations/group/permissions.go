@@ -8,6 +8,24 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+// The permissions that Clouddriver checks on an account.
+const (
+	permissionRead  = "READ"
+	permissionWrite = "WRITE"
+)
+
+// permissionProblem returns why no role can run a stage on a visible group with these members, or "".
+func permissionProblem(members []call.Account) string {
+	permissions, _ := commonPermissions(members)
+	for _, name := range []string{permissionWrite, permissionRead} {
+		if len(permissions) > 0 && permissions[name] == nil {
+			return "no role has " + name + " permission on every member, so Spinnaker denies stages to all users " +
+				"except its administrators; give the members a common " + name + " role"
+		}
+	}
+	return ""
+}
+
 // commonPermissions returns the intersection of the members' permissions. A role has a permission on the group only if
 // it has that permission on every member. The permissions are nil if all members are unrestricted.
 //
@@ -48,7 +66,7 @@ func effectivePermissions(a *linkv1.Account) map[string]*linkv1.Roles {
 		}
 	}
 	if required := a.GetRequiredGroupMembership(); len(permissions) == 0 && len(required) > 0 {
-		for _, authorization := range []string{"READ", "WRITE"} {
+		for _, authorization := range []string{permissionRead, permissionWrite} {
 			permissions[authorization] = &linkv1.Roles{Roles: slices.Clone(required)}
 		}
 	}
@@ -58,10 +76,12 @@ func effectivePermissions(a *linkv1.Account) map[string]*linkv1.Roles {
 	return permissions
 }
 
-// intersectRoles returns the roles that are in both lists. Like Fiat, it ignores case.
+// intersectRoles returns the roles that are in both lists. Like Fiat, it ignores case and surrounding spaces.
 func intersectRoles(a, b []string) (shared []string) {
 	for _, role := range a {
-		if slices.ContainsFunc(b, func(o string) bool { return strings.EqualFold(o, role) }) {
+		if slices.ContainsFunc(b, func(o string) bool {
+			return strings.EqualFold(strings.TrimSpace(o), strings.TrimSpace(role))
+		}) {
 			shared = append(shared, role)
 		}
 	}

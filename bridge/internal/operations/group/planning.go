@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
@@ -31,11 +32,19 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if err != nil {
 		return nil, call.ReadScopeMember, err
 	}
-	verb, member, kinds := verbOf(planning.GetOperation()), planning.GetMember(), op.GetList().GetKinds()
+	verb, member := verbOf(planning.GetOperation()), planning.GetMember()
 	deploys := verb == deployVerb || verb == runJobVerb
 	// Always merge a list of CustomResourceDefinitions, regardless of the operation. Clouddriver caches that list for
 	// the whole group.
-	if op.GetList() != nil && deploys || len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition" {
+	isMerged := op.GetList() != nil && deploys || isCustomKindList(op)
+	// A running rollout plans single members again, and a member that has joined since must not fail those plans.
+	if !isMerged && slices.Contains(members, member) {
+		members = []string{member}
+	}
+	if err := authorizeRead(ctx, g.Accounts, actionPlan, op, members...); err != nil {
+		return groupFailure(r, err), call.ReadScopeMember, nil
+	}
+	if isMerged {
 		return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
 	}
 	if member == "" {
@@ -44,7 +53,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if member == group && deploys {
 		return g.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
 	}
-	if account, found := g.Accounts.Find(ctx, member); !found || !isMember(r, &account) {
+	if !slices.Contains(members, member) {
 		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
 	a := retryWhileDisconnected(ctx, g.agentDeadline(r), func() memberResult {

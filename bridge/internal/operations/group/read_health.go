@@ -37,6 +37,9 @@ func (g *Groups) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	case r == nil:
 		return g.checker.Check(ctx, account, op, holdTimeout, output)
 	}
+	if err := authorize(ctx, g.Accounts, actionRead, members...); err != nil {
+		return groupFailure(r, err), nil, nil
+	}
 	outcome, health := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout, output)
 	return outcome, health, nil
 }

@@ -38,6 +38,9 @@ func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	case mutation:
 		return g.runCommand(call.WithGroup(ctx, r.Name), r, members, op, output)
 	}
+	if err := authorizeRead(ctx, g.Accounts, actionRead, op, members...); err != nil {
+		return groupFailure(r, err), nil
+	}
 	return g.readMerged(call.WithGroup(ctx, r.Name), r, members, op, output), nil
 }
 
@@ -60,6 +63,9 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 			return failedOutcome(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
 		}
 		req.id = resumption.Token
+	}
+	if err := authorizeRollout(ctx, g.Accounts, members, existing); err != nil {
+		return groupFailure(r, err), nil
 	}
 	if resumption.SendToken != nil {
 		req.onRecorded = func() { resumption.SendToken(req.id) }

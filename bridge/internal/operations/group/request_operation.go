@@ -77,6 +77,11 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	case existing == nil && m.GetRecorded():
 		return fail("the operation was interrupted: %s", errNotInJournal)
 	}
+	if err := authorizeRollout(ctx, g.Accounts, members, existing); errors.Is(err, errRolesUnknown) {
+		return err
+	} else if err != nil {
+		return fail("%s; nothing was changed", err)
+	}
 	if req.verb != undoVerb { // An undo excludes no members, because it must also roll back the members that failed.
 		if req.earlierStages, err = g.loadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err

@@ -36,8 +36,12 @@ func assignWaves(spec *groupspec.Spec, members []call.Account) (groupspec.WaveAs
 // setWaves sets the waves that a rollout to all members would have, or the problem that would reject the rollout.
 func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsLoaded bool) {
 	assignment, err := assignWaves(spec, members)
-	if err != nil && accountsLoaded && len(members) > 0 {
+	switch {
+	case !accountsLoaded || len(members) == 0:
+	case err != nil:
 		s.WaveProblem = err.Error()
+	default:
+		s.WaveProblem = permissionProblem(members)
 	}
 	for _, wave := range assignment.Split(accountNames(members)) {
 		if len(wave.Members) > 0 {

@@ -9343,7 +9343,7 @@ func (x *GetGroupDefinitionResponse) GetSince() *timestamppb.Timestamp {
 
 type SetGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The group was saved, but its waves do not fit its current members. See Group.wave_problem.
+	// The group was saved, but its rollouts are rejected. See Group.wave_problem.
 	WaveProblem string `protobuf:"bytes,1,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
 	// Likely mistakes in the group's values and overrides.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -10712,8 +10712,8 @@ type Group struct {
 	Since      *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The newest rollout of the last seven days, if any. ListRollouts has the details.
 	Last *Group_Last `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
-	// Why every rollout is rejected: a wave or an override matches no member, or two waves match the same member.
-	// Empty if the waves are valid.
+	// Why rollouts are rejected: a wave or an override matches no member, two waves match the same member, or no role
+	// can read or write all members. Empty if there is no such problem.
 	WaveProblem string `protobuf:"bytes,8,opt,name=wave_problem,json=waveProblem,proto3" json:"wave_problem,omitempty"`
 	// The definition that is in effect, without default values. It is also set for a group in the bridge configuration.
 	EffectiveDefinition string `protobuf:"bytes,12,opt,name=effective_definition,json=effectiveDefinition,proto3" json:"effective_definition,omitempty"`

@@ -247,13 +247,15 @@ final class AccountWatcher implements DisposableBean, Runnable {
   @Override
   public void run() {
     long backoffMs = 250;
+    String revision = "";
     while (!stopped) {
-      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true),
+      try (BridgeClient.Stream s = bridge.stream("WatchAccounts", Map.of("unchanged", true, "revision", revision),
           BridgeClient.IDLE_TIMEOUT)) {
         stream = s;
         for (JsonNode list = s.next(); list != null && !stopped; list = s.next()) {
           if (!list.path("unchanged").asBoolean()) {
             applyAccountList(list);
+            revision = list.path("revision").asText();
           }
           backoffMs = 250;
           JsonNode current = bridge.call("GetStatus", statusHeaders.get(), statusRequest.get(), Duration.ofSeconds(5));

@@ -59,18 +59,20 @@ final class AgentJobExecutor implements JobExecutor {
   private final Duration timeout;
   private final Duration idleTimeout;
   private final BridgeRetry taskRetry;
+  final UserAccess userAccess;
 
   /**
    * {@code idleTimeout} limits the time between frames. The bridge sends an empty frame immediately, and then
    * heartbeats while a command runs.
    */
   AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout) {
-    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT);
+    this(delegate, bridge, timeout, idleTimeout, BridgeRetry.DEFAULT, new UserAccess(account -> false));
   }
 
   /** {@code taskRetry} determines how long the commands of a task wait for an unavailable bridge. */
   AgentJobExecutor(JobExecutor delegate, BridgeClient bridge, Duration timeout, Duration idleTimeout,
-      BridgeRetry taskRetry) {
+      BridgeRetry taskRetry, UserAccess userAccess) {
+    this.userAccess = userAccess;
     this.taskRetry = taskRetry;
     this.delegate = delegate;
     this.bridge = bridge;
@@ -194,10 +196,12 @@ final class AgentJobExecutor implements JobExecutor {
     }
   }
 
-  /** Runs a read with the protocol's {@code Planning}. */
-  CommandResult runPlanningRead(String group, List<String> arguments, Map<String, String> planning) {
+  /** Runs a read with the protocol's {@code Planning} and {@code UserAccess}. */
+  CommandResult runPlanningRead(String group, List<String> arguments, Map<String, String> planning,
+      Map<String, Object> access) {
     Map<String, Object> message = buildRequest(group, arguments);
     message.put("planning", planning);
+    message.put("access", access);
     Command command = new Command(BridgeRetry.NONE); // GroupOperation retries its reads.
     String output = command.run(group, true, () -> message, AgentJobExecutor::readText);
     CommandResult result = new CommandResult(Objects.toString(output, ""), command.error(), command.succeeded());
@@ -223,6 +227,9 @@ final class AgentJobExecutor implements JobExecutor {
   private Map<String, Object> buildRequest(String account, List<String> arguments, JobRequest request,
       HealthCheck check) throws IOException {
     Map<String, Object> message = buildRequest(account, arguments);
+    // A namespace list reaches no member, and Fiat's own request for the accounts waits for it.
+    Map<String, Object> access = isNamespaceList(arguments) ? UserAccess.UNKNOWN : userAccess.lookUp(account);
+    message.put("access", isReadOnly(arguments) ? UserAccess.forRead(access) : access);
     if (check != null) {
       message.put("healthCheck", check.toMessage());
     }

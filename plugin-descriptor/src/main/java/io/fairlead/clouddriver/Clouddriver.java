@@ -55,7 +55,10 @@ import org.springframework.util.ReflectionUtils;
  *                       ManifestController (its field requestQueue), RequestQueue (execute), JobController (its field
  *                       jobProviders), KubernetesManifestContainer (getStatus, getWarnings), Manifest.Status
  *                       (getStable, getFailed, unstable, failed), its Condition (isState, getMessage),
- *                       KubernetesJobStatus (getJob, getMessage, setMessage, setReason)
+ *                       KubernetesJobStatus (getJob, getMessage, setMessage, setReason), KubernetesManifestProvider
+ *                       (its field executorService)
+ *          Fiat         FiatStatus (isEnabled), FiatPermissionEvaluator (getPermission), UserPermission.View (isAdmin,
+ *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
  *          kork         ConfigFileService (getLocalPath)
@@ -79,6 +82,9 @@ final class Clouddriver {
   static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
   static final String OPERATIONS_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.OperationsController";
   static final String MANIFEST_CONTROLLER = KUBERNETES + "controllers.ManifestController";
+  static final String MANIFEST_PROVIDER = KUBERNETES + "caching.view.provider.KubernetesManifestProvider";
+  static final String FIAT_STATUS = "com.netflix.spinnaker.fiat.shared.FiatStatus";
+  static final String FIAT_EVALUATOR = "com.netflix.spinnaker.fiat.shared.FiatPermissionEvaluator";
   static final String JOB_CONTROLLER = "com.netflix.spinnaker.clouddriver.controllers.JobController";
   static final String SQL_CONTEXT = "org.jooq.impl.DefaultDSLContext";
   private static final String DEPLOY_DESCRIPTION =

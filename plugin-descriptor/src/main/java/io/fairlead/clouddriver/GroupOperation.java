@@ -40,6 +40,9 @@ final class GroupOperation implements AtomicOperation<Object> {
   private final Map<String, Object> request = new HashMap<>();
   private Task task;
   private long startedAt;
+  /** The user's latest {@code UserAccess}, and when it was looked up, in nanoseconds. */
+  private volatile Map<String, Object> access;
+  private long accessReadAt;
   private volatile boolean recorded;
   /** A stream broke, so the rollout may have started without the plugin's knowledge. */
   private boolean mayHaveStarted;
@@ -74,6 +77,7 @@ final class GroupOperation implements AtomicOperation<Object> {
       marked.countDown();
     }
     validation.run();
+    refreshAccess();
     Plans plans = new Plans(group, () -> delegate.operate(priorOutputs), this::read, task);
     OperationRun sharedPlan = plans.planForAll();
     requireReadResponses();
@@ -122,7 +126,8 @@ final class GroupOperation implements AtomicOperation<Object> {
   private CommandResult read(String member, List<String> arguments) {
     long since = System.nanoTime();
     while (failedRead == null) {
-      CommandResult result = executor.runPlanningRead(group, arguments, Map.of("operation", name(), "member", member));
+      CommandResult result = executor.runPlanningRead(group, arguments, Map.of("operation", name(), "member", member),
+          UserAccess.forRead(access));
       if (!result.noResponse) {
         return result;
       }
@@ -149,8 +154,10 @@ final class GroupOperation implements AtomicOperation<Object> {
   private JsonNode rollOut() {
     long disconnectedAt = 0;
     while (true) {
+      refreshAccess();
       request.put("ageMs", (System.nanoTime() - startedAt) / 1_000_000);
       request.put("recorded", recorded);
+      request.put("access", access);
       try (BridgeClient.Stream stream = bridge.stream("Rollout", request, BridgeClient.IDLE_TIMEOUT)) {
         for (JsonNode frame = stream.next(); frame != null; frame = stream.next()) {
           if (frame.path("recorded").asBoolean()) {
@@ -163,6 +170,9 @@ final class GroupOperation implements AtomicOperation<Object> {
           if (frame.has("plan") || frame.has("result")) {
             stream.drain();
             return frame;
+          }
+          if (refreshAccess()) {
+            throw new IOException("the user's permissions must be checked again");
           }
         }
         throw new IOException("the response from the bridge ended without a rollout result");
@@ -179,6 +189,19 @@ final class GroupOperation implements AtomicOperation<Object> {
         }
       }
     }
+  }
+
+  /**
+   * Looks up the user again, and reports whether the result has changed. Lookups are spaced, because each one blocks
+   * for seconds while Fiat is unavailable.
+   */
+  private boolean refreshAccess() {
+    Map<String, Object> previous = access;
+    if (previous == null || System.nanoTime() - accessReadAt >= retryInterval.toNanos()) {
+      access = executor.userAccess.lookUp(group);
+      accessReadAt = System.nanoTime();
+    }
+    return !access.equals(previous);
   }
 
   /** Sleeps before the next attempt. Returns false if the bridge has been unavailable for too long. */

@@ -33,6 +33,7 @@ final class Hooks implements BeanPostProcessor {
   private final SelfCheck selfCheck = new SelfCheck();
   private final CacheProbe cacheProbe = new CacheProbe();
   private final Predicate<String> isAgentAccount = account -> accounts().contains(account);
+  private final UserAccess userAccess = new UserAccess(account -> accounts().isGroup(account));
   private final Set<String> missingControllers = ConcurrentHashMap.newKeySet();
   private volatile AgentJobExecutor executor;
   private volatile boolean protectsPolls;
@@ -54,7 +55,7 @@ final class Hooks implements BeanPostProcessor {
     registerBean("fairleadHeaderReport", HeaderReport.class, () -> headerReport);
     registerBean("fairleadAccounts", AccountWatcher.class,
         () -> new AccountWatcher(bridge, settings, headerReport::headers,
-            () -> cacheProbe.addResult(selfCheck.toMessage()), cacheProbe::onStatus));
+            () -> cacheProbe.addResult(selfCheck.toMessage(userAccess.isFiatEnabled())), cacheProbe::onStatus));
     registerBean("fairleadAccountSource", clouddriver.accountSourceType(),
         () -> new AccountSource(accounts(), clouddriver.managedAccount, clouddriver::configuredAccounts));
     registerBean("fairleadReloader", AccountReloader.class, this::createReloader);
@@ -97,11 +98,15 @@ final class Hooks implements BeanPostProcessor {
     String type = bean.getClass().getName();
     missingControllers.remove(type);
     return guard(bean, () -> {
+      userAccess.observeBean(bean);
       if (type.equals(Clouddriver.OPERATIONS_CONTROLLER)) {
         new OperationInterceptor(bridge, isAgentAccount, account -> accounts().isGroup(account), () -> executor,
             new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL)).install(bean);
       } else if (type.equals(Clouddriver.MANIFEST_CONTROLLER)) {
+        propagateUser(bean, "requestQueue");
         new StatusInterceptor(limiter, isAgentAccount).installForManifests(bean);
+      } else if (type.equals(Clouddriver.MANIFEST_PROVIDER)) {
+        propagateUser(bean, "executorService");
       } else if (type.equals(Clouddriver.JOB_CONTROLLER)) {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
@@ -117,7 +122,8 @@ final class Hooks implements BeanPostProcessor {
       if (bean instanceof JobExecutor) {
         log.info("Fairlead: intercepting commands for agent accounts from {} ({})", name,
             bean.getClass().getSimpleName());
-        executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT);
+        executor = new AgentJobExecutor((JobExecutor) bean, bridge, settings.commandTimeout, BridgeClient.IDLE_TIMEOUT,
+            BridgeRetry.DEFAULT, userAccess);
         return executor;
       }
       if (bean.getClass().getName().equals(Clouddriver.UNKNOWN_AGENT_CLEANUP)) {
@@ -131,6 +137,13 @@ final class Hooks implements BeanPostProcessor {
       }
       return Clouddriver.isRepository(bean) ? beans.getBean(AccountStorageProxy.class).wrap(bean) : bean;
     });
+  }
+
+  private void propagateUser(Object bean, String executorField) {
+    if (!userAccess.propagateThrough(bean, executorField)) {
+      selfCheck.addWarning(bean.getClass().getName() + " has no " + executorField
+          + ", so reads of groups with restricted members may be denied");
+    }
   }
 
   private Object wrapDispatcher(Object dispatcher) {

@@ -6,7 +6,7 @@ import org.slf4j.MDC;
 /** Reads the Spinnaker headers of the current request, which Clouddriver keeps in the thread's logging context. */
 final class RequestContext {
   static final String USER = "X-SPINNAKER-USER", EXECUTION = "X-SPINNAKER-EXECUTION-ID";
-  static final String APPLICATION = "X-SPINNAKER-APPLICATION";
+  static final String APPLICATION = "X-SPINNAKER-APPLICATION", ACCOUNTS = "X-SPINNAKER-ACCOUNTS";
   private static final Map<String, String> HEADERS_BY_FIELD =
       Map.of("user", USER, "execution", EXECUTION, "application", APPLICATION);
 

@@ -103,9 +103,9 @@ final class SelfCheck {
   }
 
   /** Returns the protocol's {@code GetStatusRequest}. */
-  Map<String, ?> toMessage() {
+  Map<String, ?> toMessage(boolean fiatEnabled) {
     return Map.of("selfCheck",
         Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
-            "cache", cache));
+            "cache", cache, "fiatEnabled", fiatEnabled));
   }
 }

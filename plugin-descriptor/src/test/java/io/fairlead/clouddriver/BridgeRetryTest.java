@@ -44,7 +44,8 @@ class BridgeRetryTest {
     TaskRepository.threadLocalTask.set(owner);
     try {
       return new AgentJobExecutor(null, new BridgeClient(bridge.settings()), Duration.ofSeconds(20),
-          BridgeClient.IDLE_TIMEOUT, retry).runJob(new JobRequest(List.of(("agent://a " + arguments).split(" "))));
+          BridgeClient.IDLE_TIMEOUT, retry, new UserAccess(account -> false))
+          .runJob(new JobRequest(List.of(("agent://a " + arguments).split(" "))));
     } finally {
       TaskRepository.threadLocalTask.remove();
     }

@@ -56,7 +56,8 @@ class GroupOperationTest {
     bridge = new FakeBridge(dir);
     bridge.execute = this::respondToRead;
     client = new BridgeClient(bridge.settings());
-    executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT);
+    executor = new AgentJobExecutor(null, client, Duration.ofSeconds(20), BridgeClient.IDLE_TIMEOUT,
+        BridgeRetry.DEFAULT, new UserAccess("fleet"::equals));
     TaskRepository.threadLocalTask.set(task);
     MDC.put(RequestContext.USER, "ann");
     MDC.put(RequestContext.EXECUTION, "execution-1");
@@ -134,7 +135,7 @@ class GroupOperationTest {
 
   Object operate(Supplier<Object> body) {
     return new GroupOperation(new FakeOperation("fleet", body), "fleet", client, executor,
-        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ofMillis(1)).operate(List.of());
+        new ManifestValidation(client, BridgeRetry.NONE, "fleet", List.of()), Duration.ZERO).operate(List.of());
   }
 
   String failureOf(Supplier<Object> body) {
@@ -323,6 +324,21 @@ class GroupOperationTest {
     assertEquals(List.of("false", "false", "true", "true", "true"), fieldOfRollouts("recorded"));
     assertEquals(plans(1), plans(4));
     assertEquals(1, taskLog().stream().filter(line -> line.contains("waiting for the bridge")).count());
+  }
+
+  @Test
+  void sendsTheRolesWithEveryRequestAndResumesWhenTheyChange() {
+    FakeFiat fiat = new FakeFiat();
+    fiat.roles.put("ann", "ops");
+    fiat.connect(executor.userAccess);
+    bridge.rollouts.addAll(List.of((request, out) -> {
+      fiat.roles.put("ann", "dev");
+      frames(RECORDED, SUCCESS).write(request, out);
+    }, frames("{'result':{'error':'denied'}}")));
+    kubectl("get secret", "");
+    assertEquals("denied", failureOf(this::deploy));
+    assertEquals(List.of("ops", "ops", "ops", "dev"),
+        bridge.requests.stream().map(request -> words(request.at("/access/roles"))).collect(Collectors.toList()));
   }
 
   @Test

@@ -22,7 +22,7 @@ class SelfCheckTest {
   }
 
   JsonNode message() {
-    return BridgeClient.JSON.valueToTree(check.toMessage()).path("selfCheck");
+    return BridgeClient.JSON.valueToTree(check.toMessage(false)).path("selfCheck");
   }
 
   @Test

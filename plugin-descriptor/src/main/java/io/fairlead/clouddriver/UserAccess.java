@@ -1,0 +1,132 @@
+package io.fairlead.clouddriver;
+
+import java.lang.reflect.Field;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.Callable;
+import java.util.function.Predicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.MDC;
+import org.springframework.util.ReflectionUtils;
+
+/**
+ * Builds the protocol's {@code UserAccess} for the user of the current request, with Clouddriver's own Fiat client.
+ * The bridge makes the decision. Any failure results in {@link #UNKNOWN}, which grants nothing.
+ */
+final class UserAccess {
+  static final Map<String, Object> UNKNOWN = Map.of();
+  private static final String ANONYMOUS = "anonymous";
+  private static final Logger log = LoggerFactory.getLogger(UserAccess.class);
+
+  private final Predicate<String> isGroup;
+  /** The user for whom a pool thread is working. */
+  private final ThreadLocal<String> propagatedUser = new ThreadLocal<>();
+  private volatile Object fiatStatus, fiatEvaluator;
+
+  UserAccess(Predicate<String> isGroup) {
+    this.isGroup = isGroup;
+  }
+
+  /** Keeps the bean if it belongs to the Fiat client. A lookup in the bean factory could deadlock during startup. */
+  void observeBean(Object bean) {
+    for (Class<?> type = bean.getClass(); type != null; type = type.getSuperclass()) {
+      if (type.getName().equals(Clouddriver.FIAT_STATUS)) {
+        fiatStatus = bean;
+      } else if (type.getName().equals(Clouddriver.FIAT_EVALUATOR)) {
+        fiatEvaluator = bean;
+      }
+    }
+  }
+
+  /** Reports whether Clouddriver is known to use Fiat. */
+  boolean isFiatEnabled() {
+    try {
+      return fiatStatus != null && (Boolean) Clouddriver.call(fiatStatus, "isEnabled");
+    } catch (ReflectiveOperationException e) {
+      return false;
+    }
+  }
+
+  /** Returns the message for a request on an account. Only groups need a lookup. */
+  Map<String, Object> lookUp(String account) {
+    if (fiatStatus == null || !isGroup.test(account)) {
+      return UNKNOWN;
+    }
+    try {
+      if ((Boolean) Clouddriver.call(fiatStatus, "isEnabled")) {
+        return lookUpInFiat(currentUser());
+      }
+      return Map.of("source", "SOURCE_ACCOUNTS_HEADER",
+          "accounts", List.of(Objects.toString(MDC.get(RequestContext.ACCOUNTS), "").split(",")));
+    } catch (ReflectiveOperationException | RuntimeException e) {
+      log.warn("Fairlead: cannot look up the user's roles for group \"{}\"", account, e);
+      return UNKNOWN;
+    }
+  }
+
+  /** Returns the message without the list of accounts, which can be large and does not affect reads. */
+  static Map<String, Object> forRead(Map<String, Object> access) {
+    Map<String, Object> message = new HashMap<>(access);
+    message.remove("accounts");
+    return message;
+  }
+
+  private Map<String, Object> lookUpInFiat(String user) throws ReflectiveOperationException {
+    if (user.equals(ANONYMOUS)) {
+      return Map.of("source", "SOURCE_FIAT"); // Clouddriver's background threads must not wait for Fiat.
+    }
+    Object view = Clouddriver.call(fiatEvaluator, "getPermission", user);
+    if (view == null || (Boolean) Clouddriver.call(view, "isLegacyFallback")) {
+      return UNKNOWN;
+    }
+    Set<String> roles = new TreeSet<>();
+    for (Object role : (Collection<?>) Clouddriver.call(view, "getRoles")) {
+      roles.add((String) Clouddriver.call(role, "getName"));
+    }
+    return Map.of("source", "SOURCE_FIAT", "admin", Clouddriver.call(view, "isAdmin"), "roles", roles);
+  }
+
+  private String currentUser() {
+    return Objects.toString(propagatedUser.get(), Objects.toString(MDC.get(RequestContext.USER), ANONYMOUS));
+  }
+
+  /**
+   * Replaces an executor in a bean's field with one whose tasks keep the user who submitted them. Clouddriver reads a
+   * manifest's events on a thread without the request's context. Returns false if the bean has no such field.
+   */
+  boolean propagateThrough(Object bean, String fieldName) {
+    Field field = ReflectionUtils.findField(bean.getClass(), fieldName);
+    if (field == null || !field.getType().isInterface()) {
+      return false;
+    }
+    ReflectionUtils.makeAccessible(field);
+    Object executor = ReflectionUtils.getField(field, bean);
+    ReflectionUtils.setField(field, bean, Proxies.wrap(field.getType(), (method, arguments) -> {
+      for (int i = 0; i < method.getParameterCount(); i++) {
+        if (method.getParameterTypes()[i] == Callable.class) {
+          arguments[i] = runAs(currentUser(), (Callable<?>) arguments[i]);
+        }
+      }
+      return method.invoke(executor, arguments);
+    }));
+    return true;
+  }
+
+  private Callable<?> runAs(String user, Callable<?> task) {
+    return () -> {
+      String previous = propagatedUser.get();
+      propagatedUser.set(user);
+      try {
+        return task.call();
+      } finally {
+        propagatedUser.set(previous);
+      }
+    };
+  }
+}
