@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -133,12 +132,7 @@ func spinnakerChecks() []check {
 		{"clouddriver-name-lengths", "Clouddriver and the bridge use the same name length limits",
 			inSQLMode(profileSkipReason), checkNameLengths},
 		{"clouddriver-retries", "Clouddriver does not retry operations whose outcome is unknown", profileSkipReason, checkRetries},
-		{"clouddriver-fiat", "the bridge notifies Fiat of new accounts", func(env *checkInput) string {
-			if env.Config == nil {
-				return "requires --config and --profile"
-			}
-			return cmp.Or(profileSkipReason(env), fiatSkipReason(env))
-		}, checkFiatNotification},
+		{"clouddriver-fiat", "the bridge can notify Fiat of new accounts", fiatSkipReason, checkFiat},
 		{"clouddriver-table-namespace", "the bridge and Clouddriver use the same table namespace",
 			inSQLMode(func(env *checkInput) string {
 				if env.Config == nil {
@@ -161,35 +155,6 @@ func spinnakerChecks() []check {
 				return nil
 			}},
 	}
-}
-
-// fiatSkipReason returns why the Fiat check is skipped, or "" if the check should run. The check runs if the bridge
-// sets fiat.url or the profiles enable Fiat.
-func fiatSkipReason(env *checkInput) string {
-	switch enabled := env.mergedProfile().get("services.fiat.enabled"); {
-	case env.Config.Fiat.URL != "" || profile.IsTrue(enabled):
-		return ""
-	case profile.IsFalse(enabled):
-		return "Clouddriver does not use Fiat"
-	default:
-		return "fiat.url is not set on the bridge, and the profiles do not set services.fiat.enabled; " +
-			"add --profile spinnaker.yml"
-	}
-}
-
-// checkFiatNotification warns if Clouddriver uses Fiat but the bridge does not set fiat.url. Spinnaker defines the
-// services.fiat settings in the class FiatClientConfigurationProperties.
-func checkFiatNotification(_ context.Context, env *checkInput) []Finding {
-	p := env.mergedProfile()
-	if env.Config.Fiat.URL != "" {
-		return nil
-	}
-	return warningFinding(
-		fmt.Sprintf("Clouddriver uses Fiat (%s: services.fiat.enabled), but the bridge does not notify "+
-			"Fiat of new accounts, so users are denied access to a new account for up to 10 minutes", p.Name),
-		"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
-			cmp.Or(p.get("services.fiat.baseUrl"), "http://spin-fiat:7003"),
-	)
 }
 
 func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) {

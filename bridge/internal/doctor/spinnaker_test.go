@@ -88,17 +88,6 @@ func TestProfileChecks_ApplyClouddriverDefaults(t *testing.T) {
 	}
 }
 
-func TestFiat_PassesIfURLIsSet(t *testing.T) {
-	c := &config.Config{}
-	c.Fiat.URL = "http://spin-fiat:7003"
-	for _, f := range Run(t.Context(), &Target{Config: c, Profiles: []Profile{{Name: "clouddriver.yml"}}}) {
-		if f.Check == "clouddriver-fiat" && f.Level == OK {
-			return
-		}
-	}
-	t.Error("clouddriver-fiat did not pass")
-}
-
 func TestRetries_RejectsCurrentAndReleasedWordingOfUnknownOutcomes(t *testing.T) {
 	for message, want := range map[string]Level{
 		"outcome unknown":                     Fault,

@@ -101,6 +101,7 @@ type Server struct {
 	pollSlots        chan struct{} // semaphore with one slot for each running poll
 	failingPollSlots chan struct{} // the same for accounts whose polls fail
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
+	outdatedPlugins  chan struct{} // holds at most one notification; see OutdatedPlugins
 	rejectedRequests prometheus.Counter
 }
 
@@ -122,6 +123,7 @@ func New(opts Options) (*Server, error) {
 		failingPollSlots: make(chan struct{}, maxConcurrentFailingPolls),
 		pollAdmissions:   make(chan struct{}, maxAdmittedPolls),
 		pollSlots:        make(chan struct{}, maxConcurrentPolls),
+		outdatedPlugins:  make(chan struct{}, 1),
 		stopping:         make(chan struct{}),
 		rejectedRequests: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",

@@ -23,7 +23,7 @@ var errShuttingDown = errors.New("the bridge is shutting down")
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
 	defer s.opts.Scanner.TrackPluginConnection()()
-	sentRevision := ""
+	sentRevision, sentComplete := "", false
 	var sentCapture *clouddriverv1.Capture
 	for accountsUnchanged := false; ; {
 		// Get the channels before reading the list, so that no change is missed.
@@ -45,6 +45,12 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		if err := stream.Send(list); err != nil {
 			return err
 		}
+		if list.GetComplete() && !sentComplete {
+			sentComplete = true
+			if sentRevision != request.Msg.GetRevision() {
+				s.notifyOutdatedPlugin()
+			}
+		}
 		// Changes come in bursts, such as when hundreds of agents connect to a new bridge, so batch them.
 		if !s.waitForChange(ctx, debounceDelay, nil, nil) || !s.waitForChange(ctx, keepAliveInterval, changed,
 			captureChanged) {
@@ -57,6 +63,16 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 		default:
 			accountsUnchanged = true
 		}
+	}
+}
+
+// OutdatedPlugins returns a channel that receives a value after a plugin has connected without the current accounts.
+func (s *Server) OutdatedPlugins() <-chan struct{} { return s.outdatedPlugins }
+
+func (s *Server) notifyOutdatedPlugin() {
+	select {
+	case s.outdatedPlugins <- struct{}{}:
+	default:
 	}
 }
 

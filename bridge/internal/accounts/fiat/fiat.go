@@ -40,7 +40,10 @@ type Options struct {
 	BridgeName  string
 	ListBridges func(context.Context) ([]store.Bridge, error)
 	Accounts    Accounts
-	Log         *slog.Logger
+	// OutdatedPlugins receives a value when a plugin with an outdated account list connects to this bridge. Fiat may
+	// have read that list.
+	OutdatedPlugins <-chan struct{}
+	Log             *slog.Logger
 }
 
 // Syncer triggers a role sync in Fiat when accounts or their permissions change.
@@ -59,21 +62,26 @@ type Syncer struct {
 // New returns a Syncer.
 func New(opts Options) *Syncer {
 	opts.URL = strings.TrimSuffix(opts.URL, "/")
-	// Disable keep-alives, because syncs are rare and nothing would close the idle connections.
-	transport := netproxy.FromEnvironment(os.Getenv).Transport(&http.Transport{DisableKeepAlives: true})
 	// Fiat responds only after it has resolved all users, which can take minutes. Waiting for the response prevents
 	// overlapping syncs.
-	return &Syncer{opts: opts, client: &http.Client{Transport: transport, Timeout: periodicSyncInterval}}
+	return &Syncer{opts: opts, client: newClient(periodicSyncInterval)}
 }
 
-// Run triggers syncs whenever accounts change, until ctx is done. The initial list of accounts triggers no sync.
+func newClient(timeout time.Duration) *http.Client {
+	// Disable keep-alives, because requests are rare and nothing would close the idle connections.
+	transport := netproxy.FromEnvironment(os.Getenv).Transport(&http.Transport{DisableKeepAlives: true})
+	return &http.Client{Transport: transport, Timeout: timeout}
+}
+
+// Run triggers syncs whenever accounts change, until ctx is done. The initial list of accounts counts as a change,
+// because the previous process may have stopped before its last sync.
 func (s *Syncer) Run(ctx context.Context) error {
 	previous, hasPrevious := "", false
 	for {
 		changed := s.opts.Accounts.Changed()
 		var due <-chan time.Time
 		if current, complete := s.permissionsSnapshot(); complete {
-			if hasPrevious && current != previous {
+			if !hasPrevious || current != previous {
 				s.schedule.recordChange(time.Now())
 			}
 			previous, hasPrevious = current, true
@@ -85,21 +93,24 @@ func (s *Syncer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-s.opts.OutdatedPlugins:
+			s.schedule.recordLocalChange(time.Now())
 		case <-due:
-			s.syncIfLeader(ctx)
+			s.syncIfResponsible(ctx)
 		}
 	}
 }
 
-// syncIfLeader triggers a sync if this bridge is the leader, and records the result in the schedule.
-func (s *Syncer) syncIfLeader(ctx context.Context) {
+// syncIfResponsible triggers a sync if this bridge is the leader or the only one that has seen the change. It records
+// the result in the schedule.
+func (s *Syncer) syncIfResponsible(ctx context.Context) {
 	leader, err := s.isLeader(ctx)
 	if err != nil {
 		s.schedule.recordUnreachable(time.Now())
 		s.logFailure(ctx, err)
 		return
 	}
-	if !leader {
+	if !leader && s.schedule.localChangedAt.IsZero() {
 		s.schedule.recordNotLeader(time.Now())
 		return
 	}

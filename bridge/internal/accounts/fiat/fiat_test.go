@@ -75,6 +75,8 @@ type fixture struct {
 	t         *testing.T
 	startedAt time.Time
 	stop      map[string]func()
+	// outdatedPlugins belongs to the youngest bridge.
+	outdatedPlugins chan struct{}
 
 	stateMu   sync.Mutex
 	behavior  fakeBehavior
@@ -92,9 +94,11 @@ func runFixture(t *testing.T, bridges []string, test func(*testing.T, *fixture))
 		f := &fixture{t: t, startedAt: time.Now(), stop: map[string]func(){}, stoppedAt: map[string]time.Time{}}
 		f.changed = make(chan struct{})
 		for _, name := range bridges {
+			f.outdatedPlugins = make(chan struct{})
 			s := New(Options{URL: "http://fiat.invalid/", BridgeName: name, Accounts: &f.fakeRegistry,
-				ListBridges: func(context.Context) ([]store.Bridge, error) { return f.listBridges(bridges) },
-				Log:         slog.New(slog.NewTextHandler(f, nil))})
+				OutdatedPlugins: f.outdatedPlugins,
+				ListBridges:     func(context.Context) ([]store.Bridge, error) { return f.listBridges(bridges) },
+				Log:             slog.New(slog.NewTextHandler(f, nil))})
 			s.client.Transport = fakeFiat{f, name}
 			ctx, cancel := context.WithCancel(t.Context())
 			f.stop[name] = cancel
@@ -106,6 +110,9 @@ func runFixture(t *testing.T, bridges []string, test func(*testing.T, *fixture))
 		}
 		f.set(false, newAccount("incomplete"))
 		f.set(true, newAccount("initial"))
+		// The previous process may have stopped before it synced its last change.
+		f.expectSyncs(bridges[0]+" 5s", bridges[0]+" 1m0s")
+		f.log.Reset()
 		test(t, f)
 	})
 }
@@ -220,6 +227,15 @@ func TestSyncer_SyncsVisibleChangesTwice(t *testing.T) {
 		f.set(true, invisible, newAccount("added", "ops"))
 		f.expectSyncs()
 		f.set(true, newAccount("initial"))
+		f.expectSyncs("a 5s", "a 1m0s")
+	})
+}
+
+func TestSyncer_SyncsForOutdatedPluginOnAnyBridge(t *testing.T) {
+	runFixture(t, []string{"a", "b"}, func(_ *testing.T, f *fixture) {
+		f.outdatedPlugins <- struct{}{}
+		f.expectSyncs("b 5s", "b 1m0s")
+		f.set(true, newAccount("added"))
 		f.expectSyncs("a 5s", "a 1m0s")
 	})
 }

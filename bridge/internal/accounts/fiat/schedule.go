@@ -30,6 +30,8 @@ type schedule struct {
 	// pending is set while the latest change, which the bridge saw at changedAt, needs a sync at dueAt.
 	pending          bool
 	changedAt, dueAt time.Time
+	// localChangedAt is the time of a pending change that the other bridges cannot see, or zero.
+	localChangedAt time.Time
 	// failedSyncs counts the failed syncs since changedAt.
 	failedSyncs int
 	// notBefore is the earliest start of the next sync, and backoff is the pause after the last failed sync. New
@@ -48,6 +50,9 @@ func (s *schedule) nextAttempt() time.Time {
 
 // recordChange schedules a sync. It never postpones a sync that is already scheduled.
 func (s *schedule) recordChange(now time.Time) {
+	if !s.pending {
+		s.localChangedAt = time.Time{}
+	}
 	if dueAt := now.Add(debounceDelay); !s.pending || dueAt.Before(s.dueAt) {
 		s.dueAt = dueAt
 	}
@@ -57,12 +62,21 @@ func (s *schedule) recordChange(now time.Time) {
 	s.pending, s.changedAt, s.failedSyncs = true, now, 0
 }
 
+// recordLocalChange is like recordChange, for a change that this bridge must sync even if it is not the leader.
+func (s *schedule) recordLocalChange(now time.Time) {
+	s.recordChange(now)
+	s.localChangedAt = now
+}
+
 // recordSuccess records a completed sync. The pause that follows is at least as long as the sync.
 func (s *schedule) recordSuccess(start, end time.Time) {
 	s.backoff, s.notBefore = 0, end.Add(max(minSyncInterval, end.Sub(start)))
 	followUpAt := s.changedAt.Add(followUpDelay)
 	s.repeatAt(followUpAt)
 	s.pending = s.pending && start.Before(followUpAt)
+	if start.Sub(s.localChangedAt) >= followUpDelay {
+		s.localChangedAt = time.Time{}
+	}
 }
 
 // recordFailure records a request that may have reached Fiat, but did not succeed. The request counts as a full sync:
