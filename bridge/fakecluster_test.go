@@ -23,16 +23,23 @@ type fakeClusters struct {
 	writes    []string
 }
 
-// connect starts an agent in zone "eu" whose accounts have the label env=prod, and waits until they are connected.
 func (f *fakeClusters) connect(t *testing.T, b *bridgetest.Bridge, accounts ...string) {
 	t.Helper()
 	f.manifests = map[string]string{}
+	connectFakeAgent(t, b, f.handle, accounts...)
+}
+
+// connectFakeAgent starts an agent in zone "eu" whose accounts have the label env=prod, and waits until they are
+// connected.
+func connectFakeAgent(t *testing.T, b *bridgetest.Bridge, handle func(*linkv1.Start) (string, *linkv1.Failure),
+	accounts ...string) {
+	t.Helper()
 	hello := bridgetest.NewHello("agent-"+accounts[0], accounts...)
 	hello.Agent.Zone = "eu"
 	for _, account := range hello.GetAccounts() {
 		account.Labels = map[string]string{"env": "prod"}
 	}
-	b.ConnectAgent(hello).HandleOperations(f.handle)
+	b.ConnectAgent(hello).HandleOperations(handle)
 	b.WaitFor("the accounts are connected", func() bool {
 		var list adminv1.ListAccountsResponse
 		callAdmin(t, b, "ListAccounts", "{}", &list)

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -30,6 +31,7 @@ type recordedCommand struct {
 	Account   string   `json:"account"`
 	Arguments []string `json:"arguments"`
 	Stdin     string   `json:"stdin"`
+	Execution string   `json:"execution,omitempty"`
 	// Resume is the ID of a group's journal entry. A bridge replays the response of a finished change from that entry.
 	Resume   string `json:"resume"`
 	Stdout   string `json:"stdout"`
@@ -61,9 +63,12 @@ func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
 	}
 	callAdmin(t, b, "ReleaseGroups", "{}", &adminv1.ReleaseGroupsResponse{})
 
+	executions := 0
 	run := func(exitCode int32, account, stdin, arguments string) recordedCommand {
 		t.Helper()
-		c := runCommand(t, b, recordedCommand{Account: account, Stdin: stdin, Arguments: strings.Fields(arguments)})
+		executions++ // A failed rollout would affect the later stages of the same execution.
+		c := runCommand(t, b, recordedCommand{Account: account, Stdin: stdin, Arguments: strings.Fields(arguments),
+			Execution: fmt.Sprint("01JRECORDED", executions)})
 		if c.ExitCode != exitCode {
 			t.Fatalf("want exit code %d: %+v", exitCode, c)
 		}
@@ -144,7 +149,7 @@ func runCommand(t *testing.T, b *bridgetest.Bridge, c recordedCommand) recordedC
 	t.Helper()
 	plugin, secret := newPluginClient(t, b)
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: c.Account, Arguments: c.Arguments,
-		Stdin: []byte(c.Stdin), Resume: c.Resume, User: "ada", Execution: "01JRECORDED"})
+		Stdin: []byte(c.Stdin), Resume: c.Resume, User: "ada", Execution: cmp.Or(c.Execution, "01JRECORDED")})
 	request.Header().Set("Authorization", "Bearer "+secret)
 	stream, err := plugin.Execute(t.Context(), request)
 	must.NoError(t, err)

@@ -13,10 +13,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 var recordRelease = flag.String("record", "",
-	"record an install of this build in a new folder of testdata/installs, named after the release")
+	"record installs of this build in new folders of testdata/installs, named after the release")
 
 // recordInstall populates an install with this build's bridge and a fake agent. It saves the tables, the key file and
 // the bridge's API responses in folder.
@@ -24,7 +25,7 @@ func recordInstall(t *testing.T, folder string) {
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err) // Never overwrite the recording of a release.
 	}
-	d := storetest.StartMySQL(t).NewDatabase(t)
+	d := newInstallDatabase(t, folder)
 	c := bridgetest.NewConfig(t, d.DSN)
 	b := bridgetest.Run(t, c)
 	b.WaitForReady()
@@ -59,6 +60,7 @@ func recordInstall(t *testing.T, folder string) {
 			t.Fatalf("%s: %d %s", name, code, body)
 		}
 	}
+	recordRollouts(t, b, folder)
 	recordChanges(t, b, folder)
 	b.WaitFor("the pause is known", func() bool { return strings.Contains(call("ListAccounts", "{}"), `"paused"`) })
 	for file, method := range map[string]string{
@@ -67,7 +69,7 @@ func recordInstall(t *testing.T, folder string) {
 	} {
 		writeFile(t, filepath.Join(folder, file), call(method, "{}"))
 	}
-	writeFile(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
+	writeFile(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT FLOOR(UNIX_TIMESTAMP()) + 1")[0]+"\n")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -86,9 +88,12 @@ func writeFile(t *testing.T, file, content string) {
 	}
 }
 
-// dumpTables returns Fairlead's tables in the format of mariadb-dump.
+// dumpTables returns Fairlead's tables in the format of mariadb-dump or pg_dump.
 func dumpTables(t *testing.T, d *storetest.DB) string {
 	t.Helper()
+	if d.IsPostgres {
+		return testenv.DumpPostgres(t, d.DSN, "fairlead*")
+	}
 	tables := d.QueryStrings(t,
 		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY table_name")
 	var text strings.Builder

@@ -15,18 +15,22 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/operations/receipt"
+	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // verifyChanges checks that the bridge reads everything that recordChanges stored.
-func verifyChanges(t *testing.T, b *bridgetest.Bridge, install string) {
+func verifyChanges(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install string) {
 	verifyGroups(t, b, install)
 	verifyJournal(t, b, install)
 	verifyReceipts(t, b, install)
 	verifyFreezes(t, b, install)
-	verifyDesiredState(t, b, install) // last, because it adds a member
+	verifyDesiredState(t, b, install) // This and the following checks change the install.
+	if filepath.Base(install) != "0.2.0" {
+		verifyRollouts(t, b, d, install) // 0.2.0 had no values or rollbacks.
+	}
 }
 
 // verifyGroups compares each group's definition, members and last change.
@@ -39,11 +43,15 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 			if got.GetName() != want.GetName() {
 				continue
 			}
-			got.EffectiveDefinition, got.CanManage, got.Freeze = "", false, "" // The release did not have these fields.
+			if filepath.Base(install) == "0.2.0" { // That release did not have these fields.
+				got.EffectiveDefinition, got.CanManage, got.Freeze = "", false, ""
+				if got.GetLast() != nil {
+					got.Last.Id, got.Last.Reason = "", ""
+				}
+			}
 			if got.GetLast() == nil {
 				continue
 			}
-			got.Last.Id, got.Last.Reason = "", ""
 			got.Last.Began = want.GetLast().GetBegan() // computed from the bridge's clock on each call
 			for account, problem := range want.GetLast().GetAccounts() {
 				want.Last.Accounts[account] = afterRedaction(install, problem)

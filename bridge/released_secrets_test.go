@@ -47,11 +47,13 @@ func verifySecretScrubbed(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, i
 			t.Errorf("%s failed or shows the Secret value: %d %s", method, code, body)
 		}
 	}
+	contains := d.Pick("INSTR(CAST(`%s` AS BINARY), ?) > 0", `position(? IN "%s") > 0`)
 	for _, name := range d.QueryStrings(t, `SELECT CONCAT(table_name, '.', column_name) FROM information_schema.columns
- WHERE table_schema = DATABASE() AND data_type REGEXP 'char|text|json|blob|binary'`) {
+ WHERE table_schema = `+d.Pick("DATABASE() AND data_type REGEXP 'char|text|json|blob|binary'",
+		"current_schema() AND data_type ~ 'char|text|bytea'")) {
 		table, column, _ := strings.Cut(name, ".")
 		b.WaitFor(name+" does not hold the Secret value", func() bool {
-			return d.CountRows(t, table, fmt.Sprintf("INSTR(CAST(`%s` AS BINARY), ?) > 0", column), plantedSecret) == 0
+			return d.CountRows(t, table, fmt.Sprintf(contains, column), plantedSecret) == 0
 		})
 	}
 }

@@ -19,15 +19,29 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 // releasedInstalls match the recorded installs of releases. Each has the database (dump.sql), the key file (key), and
 // the API responses of the released bridge as JSON.
 var releasedInstalls = []string{"testdata/installs/*", "../../shared/compat/*"}
 
+// postgresSuffix ends the name of an install that was recorded on PostgreSQL.
+const postgresSuffix = "-postgres"
+
+// newInstallDatabase returns an empty database on the kind of server that an install uses.
+func newInstallDatabase(t *testing.T, install string) *storetest.DB {
+	t.Helper()
+	if strings.HasSuffix(install, postgresSuffix) {
+		return storetest.StartPostgres(t).NewDatabase(t)
+	}
+	return storetest.StartMySQL(t).NewDatabase(t)
+}
+
 func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
 	if *recordRelease != "" {
 		recordInstall(t, filepath.Join("testdata/installs", *recordRelease))
+		recordInstall(t, filepath.Join("testdata/installs", *recordRelease+postgresSuffix))
 	}
 	var installs []string
 	for _, pattern := range releasedInstalls {
@@ -41,14 +55,17 @@ func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
 		t.Fatal("there is no install")
 	}
 	for _, dump := range installs {
-		t.Run(filepath.Dir(dump), func(t *testing.T) { verifyInstall(t, filepath.Dir(dump)) })
+		t.Run(filepath.Dir(dump), func(t *testing.T) {
+			t.Parallel() // Most of the time is spent waiting.
+			verifyInstall(t, filepath.Dir(dump))
+		})
 	}
 }
 
 func verifyInstall(t *testing.T, install string) {
-	d := storetest.StartMySQL(t).NewDatabase(t)
+	d := newInstallDatabase(t, install)
 	loadDump(t, d, filepath.Join(install, "dump.sql"))
-	c := bridgetest.NewConfig(t, pinClock(t, d.DSN, install))
+	c := bridgetest.NewConfig(t, pinClock(t, d, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +151,7 @@ func verifyInstall(t *testing.T, install string) {
 	}, nil)
 
 	if !strings.HasSuffix(install, "e9634e3") { // 0.1.0 had no groups, freezes or receipts
-		verifyChanges(t, b, install)
+		verifyChanges(t, b, d, install)
 	}
 
 	// RotateKey reports each kubeconfig that it cannot decrypt.
@@ -152,14 +169,20 @@ const clockFile = "recorded-at"
 
 // pinClock returns a DSN whose sessions see the time at which the install was recorded. Retention and expiry use the
 // database's clock, so the stored rows never age. Installs without a recorded time use the real clock.
-func pinClock(t *testing.T, dsn, install string) string {
+func pinClock(t *testing.T, d *storetest.DB, install string) string {
 	t.Helper()
 	seconds, err := os.ReadFile(filepath.Join(install, clockFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return dsn
+		return d.DSN
 	}
 	must.NoError(t, err)
-	c, err := mysql.ParseDSN(dsn)
+	if d.IsPostgres {
+		// A function hides the built-in one if its schema precedes pg_catalog in the search path.
+		d.Exec(t, fmt.Sprintf(`CREATE FUNCTION public.statement_timestamp() RETURNS timestamptz LANGUAGE sql STABLE
+ AS 'SELECT to_timestamp(%s)'; ALTER DATABASE %s SET search_path = public, pg_catalog`, seconds, d.Name))
+		return d.DSN
+	}
+	c, err := mysql.ParseDSN(d.DSN)
 	must.NoError(t, err)
 	if c.Params == nil {
 		c.Params = map[string]string{}
@@ -192,6 +215,10 @@ func checkPreserved[T proto.Message](t *testing.T, recorded, current []T, name f
 // loadDump executes an SQL dump.
 func loadDump(t *testing.T, d *storetest.DB, file string) {
 	t.Helper()
+	if d.IsPostgres {
+		testenv.RestorePostgres(t, d.DSN, file)
+		return
+	}
 	dump, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
