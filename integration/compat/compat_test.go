@@ -46,7 +46,7 @@ func TestUpgrade_WithoutClouddriver(t *testing.T) {
 	for _, r := range readReleases(t) {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel() // most of the time is spent waiting
-			upgradeAndRollBack(t, r.commit, testenv.NoClouddriver)
+			upgradeAndRollBack(t, r, testenv.NoClouddriver, testenv.DefaultDatabase())
 		})
 	}
 }
@@ -57,17 +57,21 @@ func TestUpgrade_WithClouddriver(t *testing.T) {
 		t.Run("clouddriver-"+clouddriver, func(t *testing.T) {
 			testenv.RequireClouddriver(t, clouddriver)
 			for _, r := range readReleases(t) {
-				t.Run(r.version, func(t *testing.T) { upgradeAndRollBack(t, r.commit, clouddriver) })
+				t.Run(r.version, func(t *testing.T) { upgradeAndRollBack(t, r, clouddriver, testenv.DefaultDatabase()) })
 			}
 		})
 	}
 }
 
-// TestUpgrade_AgentsOnPostgres runs released agents with current bridges, because the released bridges need MySQL.
-func TestUpgrade_AgentsOnPostgres(t *testing.T) {
+// TestUpgrade_OnPostgres runs only the agents of a release whose bridges need MySQL.
+func TestUpgrade_OnPostgres(t *testing.T) {
 	for _, r := range readReleases(t) {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
+			if !r.isBefore030() {
+				upgradeAndRollBack(t, r, testenv.NoClouddriver, testenv.PostgresDatabase)
+				return
+			}
 			released, current, dir := testenv.Release(t, r.commit), testenv.Programs(t), t.TempDir()
 			must.NoError(t, testenv.ReplaceSymlink(released[testenv.AgentProgram], dir, testenv.AgentProgram))
 			i := startInstall(t, testenv.Options{
@@ -84,6 +88,9 @@ func TestUpgrade_AgentsOnPostgres(t *testing.T) {
 // release is a line of releases.txt.
 type release struct{ version, commit string }
 
+// isBefore030 reports whether the release predates 0.3.0, which added PostgreSQL and capitalized account states.
+func (r release) isBefore030() bool { return r.version == "0.1.0" || r.version == "0.2.0" }
+
 func readReleases(t *testing.T) (releases []release) {
 	t.Helper()
 	content, err := os.ReadFile("releases.txt")
@@ -99,11 +106,11 @@ func readReleases(t *testing.T) (releases []release) {
 }
 
 // upgradeAndRollBack starts an install of a released commit and runs the upgrade steps on it.
-func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
-	released, current := testenv.Release(t, commit), testenv.Programs(t)
+func upgradeAndRollBack(t *testing.T, r release, clouddriver, database string) {
+	released, current := testenv.Release(t, r.commit), testenv.Programs(t)
 	dir := t.TempDir()
 	options := testenv.Options{
-		Clouddriver: clouddriver, WithoutKubectl: clouddriver == testenv.NoClouddriver,
+		Database: database, Clouddriver: clouddriver, WithoutKubectl: clouddriver == testenv.NoClouddriver,
 		Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2, Programs: map[string]string{},
 	}
 	for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
@@ -111,9 +118,12 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 		options.Programs[program] = filepath.Join(dir, program)
 	}
 	if clouddriver != testenv.NoClouddriver {
-		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, commit)
+		options.Programs[testenv.PluginProgram] = testenv.ReleasePlugin(t, r.commit)
 	}
-	clis := map[string]string{released[testenv.CLIProgram]: "connected", current[testenv.CLIProgram]: "Connected"}
+	clis := map[string]string{released[testenv.CLIProgram]: "Connected", current[testenv.CLIProgram]: "Connected"}
+	if r.isBefore030() {
+		clis[released[testenv.CLIProgram]] = "connected"
+	}
 	i := startInstall(t, options, clis)
 	i.runUpgradeCheck(current[testenv.CLIProgram])
 	i.runSteps(upgradeSteps, dir, released, current)

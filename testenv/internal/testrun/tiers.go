@@ -49,7 +49,7 @@ func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
-			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|AgentsOnPostgres)"),
+			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			pluginStep(),
 			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), postgresGateStep(), packagerStep(),
 		}},
