@@ -10,6 +10,7 @@
 //   - The index has a memory limit, uses one database connection, and exists only while it is in use.
 //   - A resource whose data may be outdated is Stale, never Healthy.
 //
-// In reading order: resource.go decodes a row, table.go stores an account, and assess.go decides health. index.go,
-// priority.go, refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query it.
+// In reading order: row.go and resource.go decode a row, table.go stores an account, and assess.go decides health.
+// index.go, priority.go, refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query
+// it.
 package inventory

@@ -7,9 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -152,8 +149,8 @@ type podTemplate struct {
 	Spec PodSpec `json:"spec"`
 }
 
-// Manifest holds the fields of a pod or workload that the inventory reads. It has no field that can hold a secret, such
-// as environment variables or arguments.
+// Manifest holds the fields of a pod, workload or Service that the bridge reads. It has no field that can hold a
+// secret, such as environment variables or arguments.
 type Manifest struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -174,6 +171,7 @@ type Manifest struct {
 		PodSpec
 		Replicas    *uint32     `json:"replicas"`
 		Completions *uint32     `json:"completions"`
+		Type        string      `json:"type"`
 		Paused      bool        `json:"paused"`
 		Suspend     bool        `json:"suspend"`
 		Template    podTemplate `json:"template"`
@@ -191,7 +189,7 @@ type Manifest struct {
 		DesiredNumberScheduled uint32            `json:"desiredNumberScheduled"`
 		UpdatedNumberScheduled uint32            `json:"updatedNumberScheduled"`
 		NumberReady            uint32            `json:"numberReady"`
-		Active                 uint32            `json:"active"`
+		Active                 activeCount       `json:"active"`
 		Succeeded              uint32            `json:"succeeded"`
 		Conditions             []Condition       `json:"conditions"`
 		ContainerStatuses      []ContainerStatus `json:"containerStatuses"`
@@ -219,8 +217,8 @@ func (m *Manifest) condition(conditionType string) Condition {
 	return Condition{}
 }
 
-// rowBody is the layout of a row's body, with a manifest of type M.
-type rowBody[M any] struct {
+// RowBody is the layout of a row's body, with a manifest of type M.
+type RowBody[M any] struct {
 	Attributes struct {
 		Manifest M `json:"manifest"`
 		Moniker  struct {
@@ -228,10 +226,6 @@ type rowBody[M any] struct {
 			Cluster string `json:"cluster"`
 		} `json:"moniker"`
 	} `json:"attributes"`
-}
-
-func unmarshal(body []byte, into any) error {
-	return json.Unmarshal(body, into, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
 // Decode returns the summary and the manifest of a row. A row that cannot be decoded yields a resource that is not
@@ -242,8 +236,8 @@ func Decode(key cats.Key, row store.RowBody) (Resource, *Manifest) {
 		r.Namespace = key.Name
 		return r, &Manifest{}
 	}
-	var body rowBody[Manifest]
-	if unmarshal(row.Body, &body) != nil {
+	var body RowBody[Manifest]
+	if UnmarshalRow(row.Body, &body) != nil {
 		r.status.Reason = "cannot decode the cached resource"
 		return r, &Manifest{}
 	}
@@ -251,9 +245,9 @@ func Decode(key cats.Key, row store.RowBody) (Resource, *Manifest) {
 	r.Application, r.Cluster = body.Attributes.Moniker.App, body.Attributes.Moniker.Cluster
 	r.Created, r.failAfter = m.Metadata.CreationTimestamp, m.Metadata.Annotations.FailAfter
 	r.status = health.CheckEncoded(m.APIVersion, m.Kind, func(into any) error {
-		var body rowBody[any]
+		var body RowBody[any]
 		body.Attributes.Manifest = into
-		return unmarshal(row.Body, &body)
+		return UnmarshalRow(row.Body, &body)
 	})
 	for _, owner := range m.Metadata.OwnerReferences {
 		if owner.Controller {

@@ -9,12 +9,10 @@ package viewsapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -190,35 +188,6 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// condition is an entry in the status.conditions of a resource.
-type condition struct{ Type, Status string }
-
-// rowBody holds the fields of a row's body that the API returns.
-type rowBody struct {
-	Attributes struct {
-		Moniker  struct{ Cluster string }
-		Manifest struct {
-			Metadata struct {
-				CreationTimestamp time.Time
-				OwnerReferences   []struct {
-					APIVersion, Kind, Name string
-					Controller             bool
-				}
-			}
-			Spec struct {
-				Replicas    *uint32
-				Completions *uint32
-				Type        string
-			}
-			Status struct {
-				Phase                                                                 string
-				ReadyReplicas, NumberReady, DesiredNumberScheduled, Succeeded, Active uint32
-				Conditions                                                            []condition
-			}
-		}
-	}
-}
-
 // decodeResource converts a row to its API message. It returns nil if the row's ID cannot be parsed.
 func decodeResource(row store.RowBody) *adminv1.CachedObject {
 	account, key, err := cats.ParseID(row.ID)
@@ -233,9 +202,9 @@ func decodeResource(row store.RowBody) *adminv1.CachedObject {
 		Name:      key.Name,
 		Changed:   respond.TimestampFromMillis(row.UpdatedAt),
 	}
-	var b rowBody
+	var b inventory.RowBody[inventory.Manifest]
 	// A row can contain anything. If its body cannot be decoded, return the resource without details.
-	if json.Unmarshal(row.Body, &b) != nil {
+	if inventory.UnmarshalRow(row.Body, &b) != nil {
 		return o
 	}
 	manifest := b.Attributes.Manifest
@@ -270,7 +239,8 @@ func decodeResource(row store.RowBody) *adminv1.CachedObject {
 		// A pod counts as one replica. Like a job, it is also ready once it has succeeded.
 		o.Phase = manifest.Status.Phase
 		count(1, 0)
-		if o.Phase == "Succeeded" || slices.Contains(manifest.Status.Conditions, condition{"Ready", "True"}) {
+		isReady := func(c inventory.Condition) bool { return c.Type == "Ready" && c.Status == "True" }
+		if o.Phase == "Succeeded" || slices.ContainsFunc(manifest.Status.Conditions, isReady) {
 			o.Ready = 1
 		}
 	}
