@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
-	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -97,24 +96,39 @@ func (s scope) allowsNamespace(namespace string) bool {
 		!slices.Contains(s.omitNamespaces, namespace)
 }
 
-// allowsKind reports whether the scope allows a normalized kind.
+// allowsKind reports whether the scope allows a kind. An omitKinds entry covers every spelling that could refer to it.
 func (s scope) allowsKind(kind string) bool {
-	listed := slices.ContainsFunc(s.kinds, func(entry string) bool { return strings.EqualFold(entry, kind) })
-	omitted := slices.ContainsFunc(s.omitKinds, func(entry string) bool { return omitsKind(entry, kind) })
-	return (len(s.kinds) == 0 || listed) && !omitted
+	normalized, name := plan.NormalizeKind(kind), plan.ParseKindName(kind)
+	isEqual := func(entry string) bool { return strings.EqualFold(entry, normalized) }
+	return (len(s.kinds) == 0 || slices.ContainsFunc(s.kinds, isEqual)) &&
+		!slices.ContainsFunc(s.omitKinds, func(entry string) bool {
+			return isEqual(entry) || name.MayBe(plan.ParseKindName(entry))
+		})
 }
 
-// omitsKind reports whether an omitKinds entry covers a kind. An entry may name a custom kind in the plural or without
-// its API group, because agents accept both forms. The bridge cannot resolve such an entry to one kind, so the entry
-// covers every kind that it could refer to.
-func omitsKind(entry, kind string) bool {
-	if cats.Type(entry).Native() {
-		return entry == kind
+// validateKind returns an error unless the scope of an account certainly allows the kind of a step.
+func (s scope) validateKind(step plan.Step, account call.Account) error {
+	if !s.allowsKind(step.Ref.Kind) {
+		return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", plan.NormalizeKind(step.Ref.Kind))
 	}
-	entryName, entryGroup, _ := strings.Cut(entry, ".")
-	name, group, _ := strings.Cut(kind, ".")
-	return (entryGroup == "" || entryGroup == group) &&
-		(strings.EqualFold(entryName, name) || strings.EqualFold(entryName, plan.Plural(name)))
+	// A manifest has the exact kind. A step without an operation restores an object that has passed this check.
+	name := plan.ParseKindName(step.Ref.Kind)
+	isThisKind := func(r *linkv1.CustomResource) bool { return name.Is(r.GetKubernetesKind()) }
+	if step.Manifest != nil || step.IsRecreate || step.Op == nil || name.IsBuiltin() ||
+		slices.ContainsFunc(account.ClusterInfo.GetCustomResources(), isThisKind) ||
+		slices.ContainsFunc(account.Declaration.GetCustomResources(), isThisKind) {
+		return nil
+	}
+	// Only the cluster can resolve this name. It may be the short name of an omitted custom kind, or a custom kind that
+	// looks like a listed built-in kind, as "services.apps" does.
+	if len(s.kinds) > 0 && step.Ref.IsNativeKind() || slices.ContainsFunc(s.omitKinds, func(entry string) bool {
+		omitted := plan.ParseKindName(entry)
+		return !omitted.IsBuiltin() && name.MayShareGroup(omitted)
+	}) {
+		return fmt.Errorf("cannot check the unknown kind %.253q against the account's kinds or omitKinds; use the form "+
+			"KIND.GROUP, and add the kind to the account's customResources if the agent cannot list CRDs", step.Ref.Kind)
+	}
+	return nil
 }
 
 func compareKinds(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -160,6 +161,7 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 		{"create", "create -o json -f -", system, badNamespace},
 		{"replace", "replace -o json -f -", secret, badKind},
 		{"delete", "-n shop delete secret/a", "", badKind},
+		{"versioned kind", "-n shop delete secrets.v1. a", "", badKind},
 		{"delete by selector", "-n kube-system delete configMap -l a=b", "", badNamespace},
 		{"scale", "-n kube-system scale deployment/a --replicas=1", "", badNamespace},
 		{"patch", "-n shop patch secret a --type merge --patch {}", "", badKind},
@@ -292,4 +294,57 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 			t.Errorf("got the writes %v, want only the allowed ConfigMap", got)
 		}
 	})
+}
+
+func TestValidateScope_CoversEverySpellingOfKind(t *testing.T) {
+	const cronTabs = "crontab CRONTABS crontabs.example.com crontabs.v1.example.com CronTab.v1beta2.example.com " +
+		"crontabs.exam crontabs..example.com crontabs.v1. ct ct.example.com"
+	for _, c := range []struct{ kinds, omitKinds, rejected, allowed string }{
+		{"", "secret", "secrets.v1. Secret.v1. SECRETS secret. secrets..", "cm cm.v1. secrets.example.com ct"},
+		{"", "secrets.v1.", "secret", "configMap"},
+		{"", "deployment", "deployments.v1.apps deploy.v1.apps deploy.app deployments.a deployments.v1.", "rs"},
+		{"", "statefulSet cronJob ingress", "sts cj ing ing.networking ingresses.v1.networking.k8s.io", "job"},
+		{"", "sts quota ep", "statefulSet resourceQuota resourcequotas.v1. endpoints", "statefulsets.apps.kruise.io"},
+		{"", "PriorityClass csiDriver lease", "pc priorityclasses csidrivers leases.v1.coordination.k8s.io", "no"},
+		{"", "event", "ev events.events.k8s.io events.v1.events.k8s.io", "pod"},
+		{"", "CronTab.example.com", cronTabs, "sts Widget.example.com widgets.v1.example.com ct.example.org"},
+		{"", "crontabs.v1.example.com", cronTabs, "secret Widget.example.com"},
+		{"", "crontabs", cronTabs, "secret Widget.example.com"},
+		{"", "Service.apps.example.com", "services.apps ksvc", "service svc services.v1."},
+		{"", "Job.batch.example.com Quota.example.com", "jobs.batch.ex quota", "job jobs.batch resourceQuota"},
+		{"statefulSet service", "", "secrets.v1. ct services.apps sts.apps.kruise.io", "sts statefulsets.v1.apps svc"},
+	} {
+		w := newFixture(1)
+		w.restrict(0, &linkv1.Account{Kinds: strings.Fields(c.kinds), OmitKinds: strings.Fields(c.omitKinds)})
+		w.accounts[0].ClusterInfo = &linkv1.Facts{CustomResources: []*linkv1.CustomResource{
+			{KubernetesKind: "CronTab.example.com"}, {KubernetesKind: "Widget.example.com"},
+		}}
+		g := w.groups()
+		for kind := range strings.FieldsSeq(c.rejected + " " + c.allowed) {
+			for _, command := range []string{"delete %s a", "delete %s/a", "delete %s,%[1]s -l a=b",
+				"patch %s a --type merge --patch {}", "scale %s/a --replicas=1", "rollout restart %s/a"} {
+				command = fmt.Sprintf(command, kind)
+				op, _, err := kubectl.Parse(strings.Fields(command), nil)
+				must.NoError(t, err)
+				p, err := plan.New([]*linkv1.Operation{op}, "", nil)
+				must.NoError(t, err)
+				err = g.validateScope(t.Context(), "shop-00", p)
+				if (err == nil) != slices.Contains(strings.Fields(c.allowed), kind) {
+					t.Errorf("kinds %q, omitKinds %q: %s: got error %v", c.kinds, c.omitKinds, command, err)
+					break
+				}
+			}
+		}
+	}
+}
+
+// The scope check sees one kind for each step, so a command must not be able to name a second kind.
+func TestChange_CannotNameSeveralKinds(t *testing.T) {
+	for _, target := range []string{"cm,secret a", "cm,secret/a", "cm/a secret/a", "cm secret/a", "cm/a,secret/a"} {
+		for _, verb := range []string{"delete", "patch --patch {}", "scale --replicas=1", "rollout restart"} {
+			if op, _, err := kubectl.Parse(strings.Fields(verb+" "+target), nil); err == nil {
+				t.Errorf("%s %s is accepted as %v", verb, target, op)
+			}
+		}
+	}
 }

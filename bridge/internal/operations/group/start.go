@@ -184,8 +184,8 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 		}
 		// Allow traffic patches of any kind. Clouddriver patches the pods of a workload that it enables or disables,
 		// even if the account does not allow pods.
-		if kind := plan.NormalizeKind(step.Ref.Kind); !step.IsTrafficPatch && !allowed.allowsKind(kind) {
-			return fmt.Errorf("kind %.253q is not allowed by the account's kinds or omitKinds", kind)
+		if err := allowed.validateKind(step, account); err != nil && !step.IsTrafficPatch {
+			return err
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,16 +43,12 @@ func (r Ref) IsWorkload() bool { return r.IsController() || r.IsJobOrPod() }
 // resource.
 func (r Ref) IsNativeKind() bool { return cats.Type(NormalizeKind(r.Kind)).Native() }
 
-// NormalizeKind returns Clouddriver's name for a kind: "deploy", "deployments" and "Deployment.apps" all become
-// "deployment".
+// NormalizeKind returns Clouddriver's name for a kind: "deploy", "deployments.v1.apps" and "Deployment.apps" all
+// become "deployment".
 func NormalizeKind(kind string) string {
 	parsed := cats.ParseType(kind)
 	if !parsed.Native() {
-		for _, native := range cats.NativeTypes() {
-			if strings.EqualFold(string(parsed), Plural(string(native))) {
-				return string(native)
-			}
-		}
+		parsed = cmp.Or(ParseKindName(string(parsed)).nativeType(), parsed)
 	}
 	return string(parsed)
 }

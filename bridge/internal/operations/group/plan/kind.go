@@ -1,0 +1,131 @@
+package plan
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/proto/cats"
+)
+
+// This file interprets the spellings of a kind that kubectl accepts, without a cluster's discovery data.
+
+// builtinKinds lists the kinds of Kubernetes by API group. Each kind is followed by its short names.
+var builtinKinds = map[string]string{
+	"": "ComponentStatus,cs ConfigMap,cm Endpoints,ep Event,ev LimitRange,limits Namespace,ns Node,no " +
+		"PersistentVolume,pv PersistentVolumeClaim,pvc Pod,po PodTemplate ReplicationController,rc " +
+		"ResourceQuota,quota Secret Service,svc ServiceAccount,sa",
+	"admissionregistration.k8s.io": "MutatingAdmissionPolicy MutatingAdmissionPolicyBinding " +
+		"MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding " +
+		"ValidatingWebhookConfiguration",
+	"apiextensions.k8s.io":         "CustomResourceDefinition,crd,crds",
+	"apiregistration.k8s.io":       "APIService",
+	"apps":                         "ControllerRevision DaemonSet,ds Deployment,deploy ReplicaSet,rs StatefulSet,sts",
+	"autoscaling":                  "HorizontalPodAutoscaler,hpa",
+	"batch":                        "CronJob,cj Job",
+	"certificates.k8s.io":          "CertificateSigningRequest,csr",
+	"coordination.k8s.io":          "Lease",
+	"discovery.k8s.io":             "EndpointSlice",
+	"events.k8s.io":                "Event,ev",
+	"flowcontrol.apiserver.k8s.io": "FlowSchema PriorityLevelConfiguration",
+	"networking.k8s.io":            "IPAddress,ip Ingress,ing IngressClass NetworkPolicy,netpol ServiceCIDR",
+	"node.k8s.io":                  "RuntimeClass",
+	"policy":                       "PodDisruptionBudget,pdb PodSecurityPolicy,psp",
+	"rbac.authorization.k8s.io":    "ClusterRole ClusterRoleBinding Role RoleBinding",
+	"resource.k8s.io":              "DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice",
+	"scheduling.k8s.io":            "PriorityClass,pc",
+	"settings.k8s.io":              "PodPreset",
+	"storage.k8s.io": "CSIDriver CSINode CSIStorageCapacity StorageClass,sc VolumeAttachment " +
+		"VolumeAttributesClass,vac",
+}
+
+// builtinKind is a kind of Kubernetes, with the API groups that serve it.
+type builtinKind struct {
+	name   string
+	groups []string
+}
+
+func (b builtinKind) hasGroupPrefix(prefix string) bool {
+	return slices.ContainsFunc(b.groups, func(group string) bool { return strings.HasPrefix(group, prefix) })
+}
+
+// builtinKindsByName is indexed by singular, plural and short name, in lowercase.
+var builtinKindsByName = func() map[string]builtinKind {
+	index := map[string]builtinKind{}
+	for group, kinds := range builtinKinds {
+		for kind := range strings.FieldsSeq(strings.ToLower(kinds)) {
+			names := strings.Split(kind, ",")
+			for _, name := range append(names, Plural(names[0])) {
+				index[name] = builtinKind{names[0], append(index[name].groups, group)}
+			}
+		}
+	}
+	return index
+}()
+
+var versionPattern = regexp.MustCompile(`^(v\d+((alpha|beta)\d+)?)?$`)
+
+// KindName is a spelling of a kind: NAME, NAME.GROUP or NAME.VERSION.GROUP in any case. NAME is a singular, plural or
+// short name. GROUP can be any prefix of the API group, including the empty one.
+type KindName struct {
+	name string
+	// qualifier follows the name. group is the qualifier without a leading Kubernetes version, such as "v1.".
+	qualifier, group string
+}
+
+// ParseKindName parses a kind from a command, a Ref or an account's settings.
+func ParseKindName(kind string) KindName {
+	name, qualifier, _ := strings.Cut(strings.ToLower(kind), ".")
+	if version, group, found := strings.Cut(qualifier, "."); found && versionPattern.MatchString(version) {
+		return KindName{name, qualifier, group}
+	}
+	return KindName{name, qualifier, qualifier}
+}
+
+// IsBuiltin reports whether k names a kind of Kubernetes, with its complete API group or without one.
+func (k KindName) IsBuiltin() bool {
+	builtin, found := builtinKindsByName[k.name]
+	return found && (k.group == "" || slices.Contains(builtin.groups, k.group))
+}
+
+// Is reports whether k is the singular or plural name of a kind, such as "CronTab.example.com", with its complete API
+// group or without one.
+func (k KindName) Is(kind string) bool {
+	name, group, _ := strings.Cut(strings.ToLower(kind), ".")
+	return (k.name == name || k.name == Plural(name)) && (k.group == "" || k.group == group || k.qualifier == group)
+}
+
+// MayBe reports whether k can resolve to the kind of an omitKinds entry. An entry without an API group covers its name
+// in every group, unless Clouddriver has a built-in type for it. MayBe does not know the short names of custom kinds.
+func (k KindName) MayBe(entry KindName) bool {
+	builtin := builtinKindsByName[k.name]
+	switch {
+	case entry.IsBuiltin() && builtinKindsByName[entry.name].name == builtin.name &&
+		builtin.hasGroupPrefix(k.group):
+		return true
+	case entry.nativeType() != "":
+		return false
+	case k.nativeType() != "" && (k.name == builtin.name || k.name == Plural(builtin.name)):
+		// The full name of a built-in kind takes precedence over a custom kind. The entry may abbreviate its group.
+		return builtinKindsByName[entry.name].name == builtin.name && builtin.hasGroupPrefix(entry.group)
+	}
+	return (k.name == entry.name || k.name == Plural(entry.name) || Plural(k.name) == entry.name) &&
+		k.MayShareGroup(entry)
+}
+
+// MayShareGroup reports whether both names can resolve to kinds of the same API group.
+func (k KindName) MayShareGroup(other KindName) bool {
+	// The version of a custom kind can be any word.
+	_, afterVersion, hasVersion := strings.Cut(k.qualifier, ".")
+	return strings.HasPrefix(other.group, k.group) || strings.HasPrefix(k.group, other.group) ||
+		strings.HasPrefix(other.qualifier, k.qualifier) || hasVersion && strings.HasPrefix(other.group, afterVersion)
+}
+
+// nativeType returns Clouddriver's built-in type for k, or "". Clouddriver treats the Event of events.k8s.io as a
+// custom kind.
+func (k KindName) nativeType() cats.Type {
+	if t := cats.ParseType(builtinKindsByName[k.name].name + "." + k.group); k.IsBuiltin() && t.Native() {
+		return t
+	}
+	return ""
+}
