@@ -18,6 +18,12 @@ func (u *launcher) startFront50(ctx context.Context) error {
 	if _, err := u.mysqlReady.get(ctx); err != nil {
 		return err
 	}
+	if u.options.Orca {
+		// On a small machine, a third starting JVM can make Clouddriver exceed its startup timeout.
+		if _, err := u.clouddrivers[0].listening.get(ctx); err != nil {
+			return err
+		}
+	}
 	db, err := OpenDatabase(u.env.MySQL.DSN)
 	if err != nil {
 		return err
