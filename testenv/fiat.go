@@ -77,6 +77,10 @@ func (u *launcher) startFiat(ctx context.Context) error {
 		},
 		"auth.group-membership": map[string]any{"service": "file", "file.path": e.rolesFile()},
 		"fiat":                  map[string]any{"admin.roles": []string{AdminRole}, "account.manager.roles": []string{AdminRole}},
+		// The defaults are as short as 50 ms, and Fiat exits if its first read times out on a busy machine.
+		"fiat.redis.repository": map[string]any{
+			"checkLastModifiedTimeout": "10s", "getPermissionTimeout": "10s", "getUserResourceTimeout": "10s",
+		},
 	}); err != nil {
 		return err
 	}
@@ -85,7 +89,7 @@ func (u *launcher) startFiat(ctx context.Context) error {
 			return err
 		}
 	}
-	// Fiat rejects lookups until a sync has stored the unrestricted user.
+	// Only a sync grants access to unrestricted accounts, and the first periodic one can be 30 seconds away.
 	return (&REST{URL: e.Fiat.URL}).Do(ctx, http.MethodPost, "/roles/sync", []string{}, nil)
 }
 
