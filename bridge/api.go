@@ -28,6 +28,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // adminHandlers implements the admin API by embedding the handler of each feature.
@@ -155,6 +156,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		OIDC:           b.trustManager.UserAuthenticator(),
 		CLILogin:       b.cfg.Admin.CLILoginSettings(),
 		Audit:          audit,
+		Fleet:          identity.Fleet{Accounts: b.accountDeclarations, Groups: b.groups.Visibilities},
 		Probes: admin.Probes{
 			StartedAt:      b.startedAt,
 			StartupTimeout: b.startupTimeout(),
@@ -250,6 +252,14 @@ func (b *Bridge) newMigrationService() *migration.Service {
 		ApplicationsTable:       b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:                     b.log,
 	})
+}
+
+func (b *Bridge) accountDeclarations() (declarations []*linkv1.Account, complete bool) {
+	all, _, complete := b.accountRegistry.List()
+	for _, a := range all {
+		declarations = append(declarations, a.Declaration)
+	}
+	return declarations, complete
 }
 
 func (b *Bridge) groupNames() (names []string) {

@@ -59,6 +59,7 @@ func newFixture(t *testing.T, clientSecret string, idTokenTTL time.Duration) *fi
 			{Email: "operator@example.com", Password: password, Groups: []string{"staff", "sre"}},
 			{Email: "account-manager@example.com", Password: password, Groups: []string{"team-a"}},
 			{Email: "viewer@example.com", Password: password, Groups: []string{"staff"}},
+			{Email: "team-viewer@example.com", Password: password, Groups: []string{"developers", "Payments"}},
 			{Email: "guest@example.com", Password: password, Groups: []string{"guests"}},
 		},
 	})
@@ -72,12 +73,15 @@ func newFixture(t *testing.T, clientSecret string, idTokenTTL time.Duration) *fi
 		return map[string]any{"issuer": f.issuer, "audience": consoleClient, "values": []string{group}, "role": role,
 			"accounts": accounts}
 	}
+	byReadRoles := rule("developers", "team-viewer")
+	byReadRoles["rolesClaim"] = "groups"
 	f.env = testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
-		Bridges: 2, WithoutKubectl: true, ConfigureBridge: func(config map[string]any) {
+		Bridges: 2, WithoutKubectl: true, ConfigureAgent: addTeamAccounts,
+		ConfigureBridge: func(config map[string]any) {
 			admin := config["admin"].(map[string]any)
 			admin["externalURL"], admin["sso"] = f.url, settings
 			admin["oidc"] = []any{rule("sre", "operator"), rule("team-a", "account-manager", "team-a-*"),
-				rule("staff", "viewer")}
+				rule("staff", "viewer"), byReadRoles}
 		}})
 	ingress.StartTLS()
 	t.Cleanup(ingress.Close)
@@ -87,6 +91,18 @@ func newFixture(t *testing.T, clientSecret string, idTokenTTL time.Duration) *fi
 	hash := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
 	f.keyHash = base64.StdEncoding.EncodeToString(hash[:])
 	return f
+}
+
+// addTeamAccounts adds two accounts to an agent, each of which only one team may read.
+func addTeamAccounts(config map[string]any) {
+	settings := config["kubernetes"].(map[string]any)
+	list := settings["accounts"].([]any)
+	for _, team := range []string{"payments", "billing"} {
+		list = append(list, map[string]any{"name": "demo-" + team, "namespaces": []string{"default"},
+			"kubeconfigFile": list[0].(map[string]any)["kubeconfigFile"],
+			"permissions":    map[string]any{"READ": []string{team}, "WRITE": []string{team}}})
+	}
+	settings["accounts"] = list
 }
 
 // route sends callbacks to the second bridge and everything else to the first, so that no login stays on one bridge.

@@ -1,6 +1,7 @@
 package armory
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -34,8 +36,8 @@ type servingAgent struct {
 	Caching bool   `json:"caching"`
 }
 
-// allAccounts returns the dynamic accounts and the accounts in agent configurations, sorted by name.
-func (a *API) allAccounts() []accountResponse {
+// visibleAccounts returns the caller's dynamic accounts and the accounts in agent configurations, sorted by name.
+func (a *API) visibleAccounts(ctx context.Context) []accountResponse {
 	registered, _, _ := a.Accounts.List()
 	served := map[string]accounts.Account{}
 	for _, a := range registered {
@@ -72,6 +74,8 @@ func (a *API) allAccounts() []accountResponse {
 			LastAssignmentMsg: a.Facts.GetProblem(),
 		})
 	}
+	visibility := admin.VisibilityFromContext(ctx)
+	list = slices.DeleteFunc(list, func(a accountResponse) bool { return visibility.Excludes(a.Name) })
 	slices.SortFunc(list, func(a, b accountResponse) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }
@@ -111,7 +115,7 @@ func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
 		respond.Error(w, err)
 		return
 	}
-	all := a.allAccounts()
+	all := a.visibleAccounts(r.Context())
 	from := min((page-1)*limit, len(all))
 	respond.JSON(w, map[string]any{"items": append([]accountResponse{}, all[from:min(from+limit, len(all))]...), "page": page,
 		"limit": limit, "total": len(all)})
@@ -119,7 +123,7 @@ func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	for _, a := range a.allAccounts() {
+	for _, a := range a.visibleAccounts(r.Context()) {
 		if a.Name == name {
 			respond.JSON(w, a)
 			return
@@ -138,6 +142,9 @@ func (a *API) getAccountStatus(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	registered, isRegistered := a.Accounts.Get(name)
 	row, isDynamic := a.DynamicAccounts.Get(name)
+	if admin.VisibilityFromContext(r.Context()).Excludes(name) {
+		isRegistered, isDynamic = false, false
+	}
 	if err := a.DynamicHandler.CheckLoaded(); !isRegistered && !isDynamic && err != nil {
 		respond.Error(w, err)
 		return
@@ -188,6 +195,9 @@ func definitionPermissions(definition string) json.RawMessage {
 }
 
 func (a *API) listNamespaces(w http.ResponseWriter, r *http.Request) {
-	registered, _ := a.Accounts.Get(r.PathValue("name"))
+	var registered accounts.Account
+	if name := r.PathValue("name"); admin.VisibilityFromContext(r.Context()).Includes(name) {
+		registered, _ = a.Accounts.Get(name)
+	}
 	respond.JSON(w, append([]string{}, registered.Facts.GetNamespaces()...))
 }

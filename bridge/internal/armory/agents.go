@@ -23,7 +23,7 @@ type agentResponse struct {
 	Accounts       []string  `json:"accounts"`
 }
 
-func (a *API) agentResponses() []agentResponse {
+func (a *API) agentResponses(ctx context.Context) []agentResponse {
 	registered, _, _ := a.Accounts.List()
 	list := []agentResponse{}
 	for _, agent := range a.DynamicAccounts.Agents() {
@@ -43,18 +43,20 @@ func (a *API) agentResponses() []agentResponse {
 				resp.Accounts = append(resp.Accounts, a.Declaration.GetName())
 			}
 		}
-		resp.Caching = len(resp.Accounts) > 0
-		list = append(list, resp)
+		if accounts, isVisible := admin.VisibilityFromContext(ctx).FilterAgent(resp.Accounts); isVisible {
+			resp.Accounts, resp.Caching = accounts, len(accounts) > 0
+			list = append(list, resp)
+		}
 	}
 	return list
 }
 
-func (a *API) listAgents(w http.ResponseWriter, _ *http.Request) {
-	respond.JSON(w, a.agentResponses())
+func (a *API) listAgents(w http.ResponseWriter, r *http.Request) {
+	respond.JSON(w, a.agentResponses(r.Context()))
 }
 
 func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
-	for _, agent := range a.agentResponses() {
+	for _, agent := range a.agentResponses(r.Context()) {
 		if agent.AgentID == r.PathValue("agent") {
 			respond.JSON(w, agent)
 			return

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -93,7 +94,8 @@ func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	list, err := a.Database.Operations(r.Context(), store.OperationFilter{Limit: items, Offset: items * page})
+	list, err := a.Database.Operations(r.Context(), store.OperationFilter{Limit: items, Offset: items * page,
+		Accounts: admin.VisibilityFromContext(r.Context()).AccountSet()})
 	if err != nil {
 		http.Error(w, "the database is unavailable; try again later: "+err.Error(), http.StatusServiceUnavailable)
 		return
@@ -107,7 +109,8 @@ func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 
 // getOperation handles GET /armory/agent/operations/{id}.
 func (a *API) getOperation(w http.ResponseWriter, r *http.Request) {
-	list, err := a.Database.Operations(r.Context(), store.OperationFilter{ID: r.PathValue("id"), Limit: 1})
+	list, err := a.Database.Operations(r.Context(), store.OperationFilter{ID: r.PathValue("id"), Limit: 1,
+		Accounts: admin.VisibilityFromContext(r.Context()).AccountSet()})
 	switch {
 	case err != nil:
 		http.Error(w, "the database is unavailable; try again later: "+err.Error(), http.StatusServiceUnavailable)

@@ -67,6 +67,7 @@ func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
 		fields := issuerFieldDecoders(r, &rule)
 		fields["claim"] = r.decoderFor("a claim name", &rule.Claim)
 		fields["values"] = r.decoderFor("a list of patterns", &rule.Values)
+		fields["rolesClaim"] = r.decoderFor("a claim name", &rule.RolesClaim)
 		fields["role"] = r.decoderFor("a role", &rule.Role)
 		fields["accounts"] = r.decoderFor("a list of patterns", &rule.Accounts)
 		r.decodeMapping(item, fieldPath, fields)

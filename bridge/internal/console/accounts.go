@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -112,10 +113,11 @@ type accountsSnapshot struct {
 }
 
 // listAccounts returns all accounts. Callers must not modify the result, because it is cached and shared between
-// requests. If allowCached is true, the result may be up to ten seconds old. One cache serves all users, because every
-// role can read all accounts.
+// requests. If allowCached is true, the result may be up to ten seconds old. The team roles bypass the cache, because
+// they see only some accounts.
 func (c *Console) listAccounts(ctx context.Context, allowCached bool) ([]*adminv1.Account, error) {
-	if snapshot := c.cachedAccounts.Load(); allowCached && snapshot != nil &&
+	usesCache := !admin.VisibilityFromContext(ctx).IsLimited()
+	if snapshot := c.cachedAccounts.Load(); usesCache && allowCached && snapshot != nil &&
 		time.Since(snapshot.fetchedAt) < 10*time.Second {
 		return snapshot.accounts, nil
 	}
@@ -123,7 +125,9 @@ func (c *Console) listAccounts(ctx context.Context, allowCached bool) ([]*adminv
 	if err != nil {
 		return nil, err
 	}
-	c.cachedAccounts.Store(&accountsSnapshot{time.Now(), r.Msg.GetAccounts()})
+	if usesCache {
+		c.cachedAccounts.Store(&accountsSnapshot{time.Now(), r.Msg.GetAccounts()})
+	}
 	return r.Msg.GetAccounts(), nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -109,11 +110,14 @@ func newFinding(cssClass, text, fix string) []*adminv1.Finding {
 	return []*adminv1.Finding{finding}
 }
 
-func bridgeAttention(bridges []*adminv1.Bridge, loadError string) attentionSection {
+func bridgeAttention(user identity.Identity, bridges []*adminv1.Bridge, loadError string) attentionSection {
 	s := attentionSection{ID: "unhealthy-bridges", Noun: "bridge", Warning: loadWarning("bridges", loadError)}
 	for _, b := range bridges {
 		item := attentionItem{Key: b.GetName(), Title: b.GetName(), URL: pagePath("doctor"), State: "Degraded",
 			CSSClass: "bad"}
+		if user.Role.IsLimited() {
+			item.URL = ""
+		}
 		for _, problem := range b.GetProblems() {
 			item.Findings = append(item.Findings, newFinding("bad", problem, "")...)
 		}

@@ -170,7 +170,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	unhealthyApplications := c.applicationSection(applications, "", failed["applications"])
 	f := fleetPage{
 		Attention: append(attention{
-			bridgeAttention(status.GetBridges(), failed["bridges"]),
+			bridgeAttention(req.user, status.GetBridges(), failed["bridges"]),
 			rolloutAttention(problems, failed["problems"]),
 			groupAttention(problems),
 			frozenGroupAttention(frozenGroups, failed["freezes"]),
@@ -187,7 +187,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		LoadErrors:     failed,
 	}
 	if activity != nil {
-		f.Charts = c.fleetCharts(activity.GetMinutes(), time.Since(status.GetStarted().AsTime()))
+		f.Charts = c.fleetCharts(req.user, activity.GetMinutes(), time.Since(status.GetStarted().AsTime()))
 	}
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", ActiveTab: "fleet", Body: f})
 }

@@ -55,7 +55,7 @@ func (c *Console) auditDenial(req *pageRequest, action, target string, err error
 
 // isOperatorOrManager reports whether a user can change at least some accounts.
 func isOperatorOrManager(user identity.Identity) bool {
-	return user.Role == identity.RoleOperator || user.Role == identity.RoleAccountManager
+	return user.Role == identity.RoleOperator || user.Role.IsManager()
 }
 
 // canEditGroups reports whether the user can create or edit at least some groups.

@@ -139,7 +139,7 @@ func newJoinResultPage(in *join.Installation, method string) joinResultPage {
 
 // canAddAccounts reports whether the user's role allows adding at least some accounts.
 func canAddAccounts(user identity.Identity) bool {
-	return user.Role == identity.RoleOperator || user.Role == identity.RoleAccountManager
+	return user.Role == identity.RoleOperator || user.Role.IsManager()
 }
 
 var errAddAccountForbidden = connect.NewError(connect.CodePermissionDenied,

@@ -27,6 +27,9 @@ func navSections(user identity.Identity) [][]navTab {
 		{"groups", "Groups"}, {"rollouts", "Rollouts"}, {"operations", "Operations"}}
 	administration := []navTab{{"freezes", "Freezes"}, {"agents", "Agents"}, {"doctor", "Doctor"},
 		{"audit", "Audit log"}, {"tokens", "Tokens"}}
+	if user.Role.IsLimited() {
+		administration = slices.DeleteFunc(administration, func(tab navTab) bool { return tab.ID == "doctor" })
+	}
 	if canAddAccounts(user) {
 		administration = append(administration, navTab{"join", "Add a cluster"})
 	}

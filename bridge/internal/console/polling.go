@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -52,8 +53,8 @@ func (c *Console) applicationSection(list *adminv1.ListApplicationHealthResponse
 }
 
 // fleetCharts returns the charts of the home page.
-func (c *Console) fleetCharts(minutes []*adminv1.Minute, uptime time.Duration) []chart {
-	if c.opts.Polling {
+func (c *Console) fleetCharts(user identity.Identity, minutes []*adminv1.Minute, uptime time.Duration) []chart {
+	if c.opts.Polling || user.Role.IsLimited() { // The cache lag covers all accounts.
 		return []chart{operationsChart(minutes)}
 	}
 	return []chart{cacheLagChart(minutes, uptime), operationsChart(minutes)}

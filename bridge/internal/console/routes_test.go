@@ -88,6 +88,7 @@ func testEveryRoute(t *testing.T, f *fixture) {
 	f.db.Exec(t, `UPDATE fairlead_group_change SET seen = seen + 3600000 WHERE id = 'running'`)
 	crawl(t, f.logIn(f.createToken("viewer", "")), "viewer")
 	crawl(t, f.logIn(f.createToken("account-manager", "prod-*")), "account-manager")
+	crawl(t, f.logIn(f.createToken("team-manager", "prod-*")), "team-manager")
 	visited := crawl(t, f.logIn(f.adminToken()), "operator")
 	b := f.startBrowser(f.adminToken())
 	_, err := chromedp.Call(b, cdppage.AddScriptToEvaluateOnNewDocument,

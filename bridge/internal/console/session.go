@@ -22,6 +22,9 @@ const (
 	sessionTTL = 12 * time.Hour
 	// sessionEncryptionLabel is the name that is passed to Encrypt and Decrypt for session cookies.
 	sessionEncryptionLabel = "console session"
+	// teamSessionEncryptionLabel is the name for the sessions of team roles. Bridges of 0.3.0 and earlier would show
+	// all accounts to such a session, so they must not be able to decrypt it.
+	teamSessionEncryptionLabel = "console team session"
 	// maxCookieBytes is the largest cookie value that browsers accept, allowing for the cookie's name.
 	maxCookieBytes = 3900
 )
@@ -41,6 +44,8 @@ type session struct {
 	// DisplayName and RoleHint are the optional fields of the same identity.
 	DisplayName string `json:"displayName,omitempty"`
 	RoleHint    string `json:"roleHint,omitempty"`
+	// ReadAccess is set only for a team role.
+	ReadAccess identity.ReadAccess `json:"read,omitzero"`
 	// LoginID identifies a single sign-on login across its refreshes.
 	LoginID string `json:"login,omitempty"`
 	// Refresh is set if the identity provider can extend the session beyond ExpiresAt.
@@ -51,7 +56,10 @@ type session struct {
 func newSession(user identity.Identity, endsAt time.Time) session {
 	s := session{ExpiresAt: endsAt, UserName: user.Name, Role: user.Role, DisplayName: user.DisplayName,
 		RoleHint: user.RoleHint}
-	if user.Role == identity.RoleAccountManager {
+	if user.Role.IsLimited() {
+		s.ReadAccess = user.ReadAccess
+	}
+	if user.Role.IsManager() {
 		// A user with many groups can match many rules with the same patterns. Other roles do not use patterns.
 		s.AccountPatterns = slices.Compact(slices.Sorted(slices.Values(user.Patterns)))
 	}
@@ -63,7 +71,7 @@ func newSession(user identity.Identity, endsAt time.Time) session {
 
 func (s session) identity() identity.Identity {
 	return identity.Identity{Name: s.UserName, DisplayName: s.DisplayName, Role: s.Role, RoleHint: s.RoleHint,
-		Patterns: s.AccountPatterns}
+		Patterns: s.AccountPatterns, ReadAccess: s.ReadAccess}
 }
 
 // cookieName returns the name of the session cookie. The name includes the port, because browsers share cookies among
@@ -80,7 +88,7 @@ var errNoSession = errors.New("not logged in")
 // authenticate returns the user who sent a request. It sets a new cookie if it has refreshed the session.
 func (c *Console) authenticate(w http.ResponseWriter, r *http.Request) (identity.Identity, error) {
 	var s session
-	if !c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, &s) {
+	if !c.readSession(r, &s) {
 		return identity.Identity{}, errNoSession
 	}
 	if c.isLoggedOut(w, r, s) {
@@ -119,9 +127,24 @@ func (c *Console) decryptCookie(r *http.Request, name, label string, content any
 	return err == nil && json.Unmarshal(text, content) == nil
 }
 
-// saveSession sets the session cookie. It omits a refresh token that does not fit.
+// readSession reads the session cookie into s, and reports whether the cookie is valid.
+func (c *Console) readSession(r *http.Request, s *session) bool {
+	return c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, s) ||
+		c.decryptCookie(r, cookieName(r), teamSessionEncryptionLabel, s)
+}
+
+// saveSession sets the session cookie. If the session does not fit, it omits the Spinnaker roles that no account uses,
+// and then the refresh token.
 func (c *Console) saveSession(w http.ResponseWriter, r *http.Request, s session) error {
-	value, err := c.encryptCookie(sessionEncryptionLabel, s)
+	label := sessionEncryptionLabel
+	if s.Token == "" && s.Role.IsLimited() {
+		label = teamSessionEncryptionLabel
+	}
+	value, err := c.encryptCookie(label, s)
+	if len(value) > maxCookieBytes && s.ReadAccess.ByRoles {
+		c.backend.DropUnusedRoles(&s.ReadAccess)
+		value, err = c.encryptCookie(label, s)
+	}
 	switch {
 	case err != nil:
 		return err

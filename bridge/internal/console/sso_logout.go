@@ -23,7 +23,7 @@ func logoutCookieName(r *http.Request) string { return cookieName(r) + "_logout"
 // revokeSession ends the single sign-on session of a request, if it has one.
 func (c *Console) revokeSession(w http.ResponseWriter, r *http.Request) {
 	var s session
-	if c.decryptCookie(r, cookieName(r), sessionEncryptionLabel, &s) && s.LoginID != "" {
+	if c.readSession(r, &s) && s.LoginID != "" {
 		c.setNamedCookie(w, r, logoutCookieName(r), s.LoginID, time.Now().Add(sessionTTL))
 		c.endLogin(r, s)
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/time/rate"
 
-	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -42,6 +41,9 @@ type TokenRule struct {
 	// Accounts and Role are the permissions that a matching token grants.
 	Accounts []string
 	Role     Role
+	// RolesClaim is the claim that holds the user's Spinnaker roles. If it is set, a team role also sees the accounts
+	// that these roles may read.
+	RolesClaim string
 }
 
 // Check validates the rule.
@@ -64,16 +66,33 @@ func (r *TokenRule) Check() error {
 	if len(r.Values) == 0 {
 		return errors.New(`the rule does not specify which tokens to match; use "*" to match every token from the issuer`)
 	}
-	if r.Role != "" && !r.Role.isValid() {
-		return fmt.Errorf("role: invalid value %q: must be one of %s", r.Role, RoleNames)
+	switch {
+	case r.RolesClaim != "" && !r.Role.IsLimited():
+		return fmt.Errorf("rolesClaim: must be omitted for the %s role, which sees all accounts; "+
+			"use the team-viewer or team-manager role", r.Role)
+	case r.Role != RoleTeamViewer || len(r.Accounts) > 0:
+		return r.Role.validateAccounts(r.Accounts)
+	case r.RolesClaim == "":
+		return errors.New("the team-viewer role requires accounts, rolesClaim or both")
 	}
-	if r.Role == RoleViewer || r.Role == RoleOperator {
-		if len(r.Accounts) > 0 {
-			return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", r.Role)
-		}
+	return nil
+}
+
+// grant adds the rule's permissions to id. The error explains why the token has no usable roles claim. The user then
+// has no Spinnaker roles.
+func (r *TokenRule) grant(id *Identity, claims tokenClaims) error {
+	id.Role = combineRoles(id.Role, r.Role)
+	if r.Role == RoleTeamViewer { // Another rule can make the user a manager of all Patterns.
+		id.ReadAccess.Patterns = sortedUnion(id.ReadAccess.Patterns, r.Accounts)
+	} else {
+		id.Patterns = append(id.Patterns, r.Accounts...)
+	}
+	if r.RolesClaim == "" {
 		return nil
 	}
-	return glob.ValidateAccountPatterns(r.Accounts)
+	roles, err := claims.trustedValues(r.RolesClaim)
+	id.ReadAccess.addRoles(roles)
+	return err
 }
 
 // OIDCAuthenticator verifies OIDC tokens against rules.
@@ -259,8 +278,10 @@ func (s *OIDCAuthenticator) Identify(ctx context.Context, token string) (Identit
 			id.DisplayName = actor
 		}
 		id.Name, id.ExpiresAt = "subject "+truncate.Bytes(verified.Subject, 200), verified.Expiry
-		id.Patterns, id.RulesConfigKey = append(id.Patterns, r.Accounts...), "agents.serviceAccounts"
-		id.Role = higherRole(id.Role, r.Role)
+		id.RulesConfigKey = "agents.serviceAccounts"
+		if err := r.grant(&id, claims); err != nil {
+			mismatches = append(mismatches, err)
+		}
 	}
 	noMatch := fmt.Sprintf("no rule matches tokens from issuer %s with subject %s", issuer,
 		truncate.Bytes(subject, 200))
@@ -304,15 +325,6 @@ func joinDistinctErrors(errs []error) string {
 
 func keyFetchError(issuer string, err error) error {
 	return fmt.Errorf("%w: cannot fetch the keys of issuer %s: %w", ErrUnavailable, issuer, err)
-}
-
-// higherRole returns the more privileged of two roles.
-func higherRole(a, b Role) Role {
-	rank := map[Role]int{RoleViewer: 1, RoleAccountManager: 2, RoleOperator: 3}
-	if rank[b] > rank[a] {
-		return b
-	}
-	return a
 }
 
 func (r *ruleVerifier) explainVerifyError(err error, audiences []string) error {

@@ -26,8 +26,18 @@ import (
 // TokenPrefix starts every enrollment token, so that users and secret scanners can recognize it.
 const TokenPrefix = "flt_"
 
-// UserTokenPrefix starts every admin API token.
-const UserTokenPrefix = "fla_"
+const (
+	// userTokenPrefix starts the admin API tokens of the roles that see all accounts.
+	userTokenPrefix = "fla_"
+	// teamTokenPrefix starts the tokens of the team roles. Bridges of 0.3.0 and earlier let any role read everything,
+	// but reject this prefix. A user cannot change the prefix, because the stored hash covers it.
+	teamTokenPrefix = "flu_"
+)
+
+// IsUserToken reports whether secret has the form of an admin API token.
+func IsUserToken(secret string) bool {
+	return strings.HasPrefix(secret, userTokenPrefix) || strings.HasPrefix(secret, teamTokenPrefix)
+}
 
 var (
 	// ErrUnavailable means that credentials cannot be verified right now.
@@ -77,6 +87,8 @@ type Identity struct {
 	RulesConfigKey string
 	// Role is the role of a user. It is empty for agents.
 	Role Role
+	// ReadAccess is what a team role can see in addition to the accounts that match Patterns.
+	ReadAccess ReadAccess
 	// RoleHint explains why a rule that might grant more permissions could not be applied. It is usually empty.
 	RoleHint string
 	// Invalidated is closed when the token is revoked or expires. Sessions that use the token must then end.
@@ -183,16 +195,10 @@ type TokenSpec struct {
 
 // Validate returns an error if the spec is invalid.
 func (spec TokenSpec) Validate() error {
-	if spec.Role == "" || spec.Role == RoleAccountManager {
-		if err := glob.ValidateAccountPatterns(spec.Patterns); err != nil {
-			return err
-		}
-	} else if len(spec.Patterns) > 0 {
-		return fmt.Errorf("accounts: must be omitted for the %s role, which applies to all accounts", spec.Role)
+	if err := spec.Role.validateAccounts(spec.Patterns); err != nil {
+		return err
 	}
 	switch {
-	case !spec.Role.isValid() && spec.Role != "":
-		return fmt.Errorf("role: invalid value %q: must be one of %s", spec.Role, RoleNames)
 	case spec.Role != "" && spec.MaxUses != 0:
 		return errors.New("uses: applies only to enrollment tokens")
 	case spec.MaxUses < 0 || spec.MaxUses > maxTokenUses:
@@ -238,9 +244,11 @@ func (t *TokenManager) generateAndStore(ctx context.Context, spec TokenSpec) (id
 	if _, err := rand.Read(idBytes[:]); err != nil {
 		return "", "", err
 	}
-	prefix := TokenPrefix
-	if spec.Role != "" {
-		prefix = UserTokenPrefix
+	prefix := userTokenPrefix
+	if spec.Role == "" {
+		prefix = TokenPrefix
+	} else if spec.Role.IsLimited() {
+		prefix = teamTokenPrefix
 	}
 	id, secret = hex.EncodeToString(idBytes[:]), prefix+base64.RawURLEncoding.EncodeToString(random[:])
 	row := store.Token{
@@ -291,7 +299,11 @@ func (t *TokenManager) Authenticate(ctx context.Context, secret string) (Identit
 
 // AuthenticateUser returns the identity of a user token.
 func (t *TokenManager) AuthenticateUser(ctx context.Context, secret string) (Identity, error) {
-	found, err := t.findBySecret(ctx, secret, UserTokenPrefix)
+	prefix := userTokenPrefix
+	if strings.HasPrefix(secret, teamTokenPrefix) {
+		prefix = teamTokenPrefix
+	}
+	found, err := t.findBySecret(ctx, secret, prefix)
 	if err != nil {
 		return Identity{}, err
 	}

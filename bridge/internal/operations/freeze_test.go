@@ -170,7 +170,7 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 		list[0].Waited >= 0 || !strings.HasSuffix(list[0].Reason, "by ada; nothing was changed. Reason: migration") {
 		t.Errorf("%+v, %v", list, err)
 	}
-	minutes, err := w.store.CountOperationsPerMinute(t.Context(), time.Hour)
+	minutes, err := w.store.CountOperationsPerMinute(t.Context(), time.Hour, nil)
 	if err != nil || len(minutes) == 0 || minutes[0].FailedCount != 0 {
 		t.Errorf("a rejected operation counts as failed: %+v, %v", minutes, err)
 	}

@@ -86,9 +86,13 @@ func (a affectedAccounts) String() string {
 }
 
 // Problems returns at most one problem each for the failed, denied and missing polls of all bridges.
-func (t *Tracker) Problems() (list []Problem) {
+func (t *Tracker) Problems() []Problem { return t.ProblemsOf(func(string) bool { return true }) }
+
+// ProblemsOf is like Problems, but considers only the accounts that includes accepts.
+func (t *Tracker) ProblemsOf(includes func(account string) bool) (list []Problem) {
 	s := t.snapshot()
 	add := func(accounts affectedAccounts, text, fix string) {
+		maps.DeleteFunc(accounts, func(name, _ string) bool { return !includes(name) })
 		if len(accounts) > 0 {
 			list = append(list, Problem{Summary: text + " " + accounts.count(), Text: text + " " + accounts.String(),
 				Fix: fix})

@@ -6,13 +6,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
 // Problems returns a human-readable sentence for each current problem. It omits the names and errors of polled
 // accounts, because Clouddriver's /health shows the sentences without authentication.
 func (m *Monitor) Problems() []string {
-	list := append(m.BridgeProblems(), m.AccountProblems()...)
+	list := append(m.BridgeProblems(), m.AccountProblems(identity.FullVisibility())...)
 	for _, p := range m.opts.Polls.Problems() {
 		list = append(list, p.Summary+`; for details, run "fairlead status"`)
 	}
@@ -67,12 +68,13 @@ func (m *Monitor) cacheProblem() string {
 	return ""
 }
 
-// AccountProblems returns at most one sentence, which summarizes the connected accounts that have a problem.
-func (m *Monitor) AccountProblems() (list []string) {
+// AccountProblems returns at most one sentence, which summarizes the visible, connected accounts that have a problem.
+func (m *Monitor) AccountProblems(visibility identity.Visibility) (list []string) {
 	degraded, example := 0, ""
 	all, _, _ := m.opts.Registry.List()
 	for _, a := range all {
-		if problem := a.Facts.GetProblem(); problem != "" && a.IsConnected() {
+		if problem := a.Facts.GetProblem(); problem != "" && a.IsConnected() &&
+			visibility.Includes(a.Declaration.GetName()) {
 			if degraded++; example == "" {
 				example = fmt.Sprintf("%s: %s", a.Declaration.GetName(), problem)
 			}

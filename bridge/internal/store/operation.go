@@ -110,6 +110,7 @@ type OperationFilter struct {
 	// named APPLICATION or APPLICATION-*.
 	Application   string
 	MutationsOnly bool
+	Accounts      *AccountSet
 	// MaxAge excludes operations that started longer ago.
 	MaxAge        time.Duration
 	Limit, Offset int
@@ -126,6 +127,10 @@ func (f OperationFilter) whereClause(after OperationCursor) (string, []any) {
 		if c.value != "" {
 			conditions, args = append(conditions, c.column+" = ?"), append(args, c.value)
 		}
+	}
+	if f.Accounts != nil {
+		condition, values := f.Accounts.condition("account")
+		conditions, args = append(conditions, condition), append(args, values...)
 	}
 	if f.User != "" {
 		// The user of an identity provider is recorded as "subject SUBJECT (ADDRESS)". Either part selects the user. An
@@ -227,10 +232,12 @@ type OperationsPerMinute struct {
 
 // CountOperationsPerMinute returns per-minute operation counts within window, oldest first. It omits minutes without
 // operations, and uses started_idx.
-func (s *Store) CountOperationsPerMinute(ctx context.Context, window time.Duration) ([]OperationsPerMinute, error) {
+func (s *Store) CountOperationsPerMinute(ctx context.Context, window time.Duration,
+	accounts *AccountSet) ([]OperationsPerMinute, error) {
+	condition, args := accounts.condition("account")
 	var list []OperationsPerMinute
 	err := s.eachRow(ctx, `SELECT started DIV 60000 AS minute, COUNT(*), COUNT(CASE WHEN outcome NOT IN ('succeeded', 'running', 'cancelled', 'caller gone', 'refused') THEN 1 END)
- FROM fairlead_operation WHERE started >= `+nowExpression+` - ? GROUP BY minute ORDER BY minute`, []any{window.Milliseconds()},
+ FROM fairlead_operation WHERE `+condition+` AND started >= `+nowExpression+` - ? GROUP BY minute ORDER BY minute`, append(args, window.Milliseconds()),
 		func(rows *sql.Rows) error {
 			var m OperationsPerMinute
 			err := rows.Scan(&m.StartTime, &m.TotalCount, &m.FailedCount)

@@ -5,6 +5,7 @@ import "context"
 // RolloutFilter selects rollouts for RolloutHistory. An empty field matches every rollout.
 type RolloutFilter struct {
 	Group, State string
+	Groups       *AccountSet
 	// Before selects the rollouts that follow this rollout in the order of RolloutHistory.
 	Before *Rollout
 }
@@ -15,6 +16,10 @@ func (s *Store) RolloutHistory(ctx context.Context, f RolloutFilter, limit int) 
 	condition, args := `WHERE verb <> ?`, []any{RollbackVerb}
 	if f.Group != "" {
 		condition, args = condition+` AND grp = ?`, append(args, f.Group)
+	}
+	if f.Groups != nil {
+		groups, values := f.Groups.condition("grp")
+		condition, args = condition+` AND `+groups, append(args, values...)
 	}
 	if f.State != "" {
 		condition, args = condition+` AND state = ?`, append(args, f.State)

@@ -226,6 +226,6 @@ func noAgentReason(a Account, agents []store.Agent) string {
 		return fmt.Sprintf("no agent is connected in zone %q; the agents authorized for account %q are in zone %s",
 			a.Zone, a.Name, strings.Join(slices.Compact(zones), ", "))
 	}
-	return fmt.Sprintf("none of the %d connected agents is authorized for account %q; "+
-		`create an enrollment token for an agent with "fairlead token create --accounts %s"`, len(agents), a.Name, shell.Quote(a.Name))
+	return fmt.Sprintf("none of the connected agents is authorized for account %q; "+
+		`create an enrollment token for an agent with "fairlead token create --accounts %s"`, a.Name, shell.Quote(a.Name))
 }

@@ -31,7 +31,7 @@ func TestNext_ChoosesPlacementByIdentityAndZone(t *testing.T) {
 		{"requested zone", Account{Name: "prod-eu", Zone: "b"}, agents, "zone b"},
 		{"a zone without agents", Account{Name: "prod-eu", Zone: "x"}, agents,
 			`no agent is connected in zone "x"; the agents authorized for account "prod-eu" are in zone "a", "b"`},
-		{"no authorized agent", Account{Name: "dev"}, agents[:1], `none of the 1 connected agents`},
+		{"no authorized agent", Account{Name: "dev"}, agents[:1], `none of the connected agents`},
 		{"no connected agent", Account{Name: "dev"}, nil, "no agent is connected"},
 	} {
 		c.account.State = ToMigrate

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -98,7 +99,9 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 			list = append(list, a)
 		}
 	}
-	list = l.withRejectedAccounts(l.withDynamicAccounts(list))
+	visibility := admin.VisibilityFromContext(ctx)
+	list = slices.DeleteFunc(l.withRejectedAccounts(ctx, l.withDynamicAccounts(list)),
+		func(a *adminv1.Account) bool { return visibility.Excludes(a.GetName()) })
 	for _, a := range list {
 		excludeFailingKinds(a)
 		if problem := l.pollProblem(a); problem.IsOutdated && a.GetProblem() == "" {
@@ -109,7 +112,7 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {
-		rejections := l.rejectionSet()
+		rejections := l.rejectionSet(ctx)
 		for _, a := range list {
 			a.Findings = l.findings(a, rejections[[2]string{a.GetName(), a.GetProblem()}])
 		}
@@ -163,12 +166,12 @@ func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv
 
 // withRejectedAccounts adds the rejected accounts to list. If list already has the account and the account has no
 // problem, the rejection becomes its problem.
-func (l *AccountsHandler) withRejectedAccounts(list []*adminv1.Account) []*adminv1.Account {
+func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
 		byName[a.GetName()] = a
 	}
-	for _, r := range l.Rejections() {
+	for _, r := range l.listRejections(ctx) {
 		a := byName[r.Name]
 		if a == nil {
 			a = &adminv1.Account{Name: r.Name, State: "refused", Agent: r.Agent, Bridges: []string{r.Bridge}}
@@ -176,6 +179,18 @@ func (l *AccountsHandler) withRejectedAccounts(list []*adminv1.Account) []*admin
 		}
 		if a.GetProblem() == "" {
 			a.Problem, a.Since = r.String(), timestamppb.New(r.Since)
+		}
+	}
+	return list
+}
+
+// listRejections returns the rejected accounts. A team role gets neither the agent, which can be another team's, nor
+// the reason, which can list the accounts of the agent's token.
+func (l *AccountsHandler) listRejections(ctx context.Context) []rejected.Account {
+	list := slices.Clone(l.Rejections())
+	if admin.VisibilityFromContext(ctx).IsLimited() {
+		for i := range list {
+			list[i].Agent, list[i].Reason = "(hidden)", "see the agent's log for the reason, or ask an operator"
 		}
 	}
 	return list

@@ -31,7 +31,7 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 	}
 	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[index]}
 	response.Findings = l.findings(response.GetAccount(),
-		l.rejectionSet()[[2]string{name, response.GetAccount().GetProblem()}])
+		l.rejectionSet(ctx)[[2]string{name, response.GetAccount().GetProblem()}])
 	if f := response.GetAccount().GetFreeze(); f != nil {
 		// Add the freeze as a finding. ListAccounts omits it, because a freeze is intentional and needs no attention.
 		response.Findings = append(response.Findings, freezeFinding(f))
@@ -60,9 +60,9 @@ func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 
 // rejectionSet returns a set with one key for each rejected account. The key is the account name and the text of the
 // rejection.
-func (l *AccountsHandler) rejectionSet() map[[2]string]bool {
+func (l *AccountsHandler) rejectionSet(ctx context.Context) map[[2]string]bool {
 	texts := map[[2]string]bool{}
-	for _, r := range l.Rejections() {
+	for _, r := range l.listRejections(ctx) {
 		texts[[2]string{r.Name, r.String()}] = true
 	}
 	return texts

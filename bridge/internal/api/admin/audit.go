@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -36,7 +37,10 @@ func NewAuditor(auditStore AuditStore, bridge string, log *slog.Logger) *Auditor
 // permission. An interceptor calls it for unary procedures. Streaming handlers must call it themselves.
 func (a *Auditor) AuthorizeRequest(ctx context.Context, procedure string, message any) (*AccessDecision, error) {
 	c := classifyRequest(CallerFromContext(ctx), procedure, message)
-	return c, a.Authorize(ctx, c)
+	if err := a.Authorize(ctx, c); err != nil {
+		return c, err
+	}
+	return c, a.authorizeScope(ctx, procedure, isScopeAware(message))
 }
 
 // Authorize returns an error, and records the denial, if the caller may not make the change. A nil change is a read,
@@ -57,6 +61,9 @@ func (a *Auditor) Authorize(ctx context.Context, c *AccessDecision) error {
 const (
 	auditWriteTimeout = 5 * time.Second
 	maxAuditEntries   = 1000
+	maxTargetLength   = 512
+	// auditSearchTimeout limits the search for the entries that a team role can see.
+	auditSearchTimeout = 20 * time.Second
 )
 
 // Record writes a change and its outcome to the process log and to the audit log in the database. If the database write
@@ -79,7 +86,7 @@ func (a *Auditor) Record(ctx context.Context, c *AccessDecision, err error) {
 		Remote:  truncate.Text(caller.remoteHost, 64),
 		Bridge:  truncate.Text(a.bridgeName, 190),
 		Action:  truncate.Text(c.Action, 64),
-		Target:  truncate.Text(c.Target, 512),
+		Target:  truncate.Text(c.Target, maxTargetLength),
 		Detail:  truncate.Text(c.Detail, 2048),
 		Outcome: truncate.Text(outcome, 1024),
 	})
@@ -97,7 +104,7 @@ func (a *Auditor) ListAudit(ctx context.Context,
 		limit = 100
 	}
 	const year = 365 * 24 * time.Hour
-	list, err := a.store.AuditEntries(ctx, store.AuditFilter{
+	list, err := a.listVisibleEntries(ctx, store.AuditFilter{
 		BeforeID: r.Msg.GetBefore(),
 		Target:   r.Msg.GetTarget(),
 		MaxAge:   time.Duration(min(r.Msg.GetSinceSeconds(), uint64(100*year/time.Second))) * time.Second,
@@ -124,4 +131,43 @@ func (a *Auditor) ListAudit(ctx context.Context,
 		})
 	}
 	return connect.NewResponse(response), nil
+}
+
+// listVisibleEntries returns the entries that match filter and that the caller can see.
+func (a *Auditor) listVisibleEntries(ctx context.Context, filter store.AuditFilter) ([]store.AuditEntry, error) {
+	visibility := VisibilityFromContext(ctx)
+	if !visibility.IsLimited() {
+		return a.store.AuditEntries(ctx, filter)
+	}
+	ctx, cancel := context.WithTimeout(ctx, auditSearchTimeout)
+	defer cancel()
+	var list []store.AuditEntry
+	limit := filter.Limit
+	filter.Limit = maxAuditEntries
+	for {
+		page, err := a.store.AuditEntries(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page {
+			if filter.BeforeID = e.ID; visibility.IncludesAll(accountsOfEntry(e)) {
+				list = append(list, e)
+			}
+		}
+		if len(list) >= limit || len(page) < filter.Limit {
+			return list[:min(len(list), limit)], nil
+		}
+	}
+}
+
+// accountsOfEntry returns the accounts and patterns that an entry concerns, or nil if they are unknown. They are
+// unknown for a change of a group, whose entry can name former members, and if the target may be truncated.
+func accountsOfEntry(e store.AuditEntry) []string {
+	noun, _, _ := strings.Cut(e.Action, ".")
+	hasAccounts := noun == "account" || noun == "dynamic" && e.Action != restCallAction ||
+		e.Action == "operations.mode" || e.Action == "token.create"
+	if !hasAccounts || e.Target == "" || len(e.Target) >= maxTargetLength {
+		return nil
+	}
+	return strings.Split(e.Target, ",")
 }

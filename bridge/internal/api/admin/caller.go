@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 
 	"connectrpc.com/connect"
 
@@ -15,6 +17,16 @@ type Caller struct {
 	identity.Identity
 
 	remoteHost string
+	// visibility is computed for each request, so that a change of an account's permissions applies at once.
+	visibility          identity.Visibility
+	isVisibilityUnknown bool
+}
+
+// newCaller returns the caller of a request.
+func (s *Server) newCaller(r *http.Request, id identity.Identity) Caller {
+	remote, _, _ := net.SplitHostPort(r.RemoteAddr)
+	visibility, isKnown := id.Visibility(s.opts.Fleet)
+	return Caller{Identity: id, remoteHost: remote, visibility: visibility, isVisibilityUnknown: !isKnown}
 }
 
 type callerKey struct{}
@@ -36,7 +48,7 @@ func (c Caller) IsOperator() bool { return c.Role == identity.RoleOperator }
 
 // isOperatorOrManager reports whether the caller has a role that can change at least some accounts.
 func (c Caller) isOperatorOrManager() bool {
-	return c.IsOperator() || c.Role == identity.RoleAccountManager
+	return c.IsOperator() || c.Role.IsManager()
 }
 
 // PermissionError returns a PermissionDenied error for the caller. requirement describes the permission that is needed.

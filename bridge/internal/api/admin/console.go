@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 
@@ -50,10 +49,16 @@ func (d ConsoleBackend) LogIn(r *http.Request, token string) (identity.Identity,
 
 // RequestContext returns the context for a request by the given user. The context is canceled when the user's token is
 // revoked or expires. The caller must call cancel.
-func (ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (ctx context.Context, cancel func()) {
-	remote, _, _ := net.SplitHostPort(r.RemoteAddr)
+func (d ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (ctx context.Context, cancel func()) {
 	ctx, cancel = withTokenLifetime(r.Context(), id)
-	return WithCaller(ctx, Caller{id, remote}), cancel
+	return WithCaller(ctx, d.server.newCaller(r, id)), cancel
+}
+
+// DropUnusedRoles removes the Spinnaker roles that currently give a user access to no account.
+func (d ConsoleBackend) DropUnusedRoles(access *identity.ReadAccess) {
+	if declarations, complete := d.server.opts.Fleet.Accounts(); complete {
+		access.DropUnusedRoles(declarations)
+	}
 }
 
 // RecordDenial adds a change to the audit log that the console denied without calling the API. ctx must come from

@@ -61,10 +61,10 @@ func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 }
 
 // visibleProblems returns the current problems. They can contain addresses and account errors, so unauthenticated
-// callers get only their number.
+// callers and team roles get only their number.
 func (s *Server) visibleProblems(r *http.Request) []string {
 	list := s.opts.Probes.Problems()
-	if len(list) == 0 || s.hasValidToken(r) {
+	if len(list) == 0 || s.canViewProblems(r) {
 		return list
 	}
 	count := fmt.Sprintf("%d problems", len(list))

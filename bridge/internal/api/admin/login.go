@@ -25,7 +25,7 @@ func (s *Server) logIn(r *http.Request, token, client string) (identity.Identity
 		return id, err
 	}
 	remote, _, _ := net.SplitHostPort(r.RemoteAddr)
-	s.opts.Audit.Record(WithCaller(r.Context(), Caller{user, remote}),
+	s.opts.Audit.Record(WithCaller(r.Context(), Caller{Identity: user, remoteHost: remote}),
 		&AccessDecision{Action: LoginAction, Detail: "client=" + client}, err)
 	return id, err
 }
@@ -49,8 +49,11 @@ func (s *Server) serveLoginSettings(w http.ResponseWriter, _ *http.Request) {
 func serveUser(w http.ResponseWriter, r *http.Request) {
 	caller := CallerFromContext(r.Context())
 	user := sso.User{Name: caller.Actor(), Role: string(caller.Role), RoleHint: caller.RoleHint}
-	if caller.Role == identity.RoleAccountManager {
+	if caller.Role.IsManager() {
 		user.Accounts = slices.Compact(slices.Sorted(slices.Values(caller.Patterns)))
+	}
+	if set := VisibilityFromContext(r.Context()).AccountSet(); set != nil {
+		user.VisibleAccounts = slices.Sorted(slices.Values(slices.Concat(set.Patterns, set.Names)))
 	}
 	writeJSON(w, user)
 }

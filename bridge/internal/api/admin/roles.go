@@ -33,8 +33,8 @@ const (
 	GroupPermissionMessage           = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
 )
 
-// classifyRequest returns the change that a request makes. It returns nil for a read-only request, which every role may
-// make. An unknown request counts as a change that requires the operator role, so that new procedures fail closed.
+// classifyRequest returns the change that a request makes. It returns nil for a read-only request, which needs no
+// permission. An unknown request counts as a change that requires the operator role, so new procedures fail closed.
 func classifyRequest(caller Caller, procedure string, message any) *AccessDecision {
 	account := func(action, name string) *AccessDecision {
 		return &AccessDecision{

@@ -13,6 +13,18 @@ type Route struct {
 	// body size is limited. The handler must check the permission for each account.
 	Mutating bool
 	Handle   http.HandlerFunc
+
+	isScopeAware bool
+}
+
+// restCallAction is the audit log action of a denied REST request.
+const restCallAction = "dynamic.call"
+
+// ScopeAware returns a route that is also open to the team roles. Its handler must reveal nothing about the accounts
+// that VisibilityFromContext excludes.
+func (r Route) ScopeAware() Route {
+	r.isScopeAware = true
+	return r
 }
 
 // ReadRoute returns a read-only route.
@@ -31,7 +43,7 @@ func MountRoutes(mux *http.ServeMux, audit *Auditor, routes []Route) {
 		mux.HandleFunc(r.Pattern, func(w http.ResponseWriter, request *http.Request) {
 			if r.Mutating {
 				c := &AccessDecision{
-					Action:             "dynamic.call",
+					Action:             restCallAction,
 					Target:             request.Method + " " + request.URL.Path,
 					Allowed:            CallerFromContext(request.Context()).isOperatorOrManager(),
 					RequiredPermission: operatorOrManagerRequiredMessage,
@@ -41,6 +53,10 @@ func MountRoutes(mux *http.ServeMux, audit *Auditor, routes []Route) {
 					return
 				}
 				request.Body = http.MaxBytesReader(w, request.Body, maxRequestBytes)
+			}
+			if err := audit.authorizeScope(request.Context(), r.Pattern, r.isScopeAware); err != nil {
+				respond.Error(w, err)
+				return
 			}
 			r.Handle(w, request)
 		})

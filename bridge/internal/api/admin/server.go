@@ -4,6 +4,9 @@
 // the login settings, they must also carry a token. The token is the one in the bridge's token file, a user token with
 // a role, or a token from an identity provider. Most reads are served from memory, so they work while the database is
 // unavailable. Changes and token lists require the database.
+//
+// A team role sees only some accounts. It is denied every procedure and route that is not declared to apply
+// VisibilityFromContext to its response.
 package admin
 
 import (
@@ -49,6 +52,8 @@ type Options struct {
 	CLILogin *sso.Settings
 	Audit    *Auditor
 	Probes   Probes
+	// Fleet determines what the team roles can see.
+	Fleet identity.Fleet
 	// ConnectHandler implements the Connect API. Routes implements the REST API.
 	ConnectHandler adminv1connect.AdminServiceHandler
 	Routes         []Route

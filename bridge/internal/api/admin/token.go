@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -124,10 +123,9 @@ func (s *Server) requireIdentity(next http.Handler,
 		token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 		id, err := identify(r, strings.TrimSpace(token))
 		if err == nil {
-			remote, _, _ := net.SplitHostPort(r.RemoteAddr)
 			ctx, cancel := withTokenLifetime(r.Context(), id)
 			defer cancel()
-			next.ServeHTTP(w, r.WithContext(WithCaller(ctx, Caller{id, remote})))
+			next.ServeHTTP(w, r.WithContext(WithCaller(ctx, s.newCaller(r, id))))
 			return
 		}
 		s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
@@ -148,15 +146,15 @@ func (s *Server) requireIdentity(next http.Handler,
 	})
 }
 
-// hasValidToken reports whether a request to a health endpoint carries a valid token. It ignores a token that was sent
-// in plaintext from another host, unless Options.AllowPlaintext is set.
-func (s *Server) hasValidToken(r *http.Request) bool {
+// canViewProblems reports whether a request to a health endpoint carries a token that sees all accounts. It ignores a
+// token that was sent in plaintext from another host, unless Options.AllowPlaintext is set.
+func (s *Server) canViewProblems(r *http.Request) bool {
 	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer || !s.opts.AllowPlaintext && !isLoopback(r) && !isTLS(r) {
 		return false
 	}
-	_, err := s.authenticate(r.Context(), strings.TrimSpace(token))
-	return err == nil
+	id, err := s.authenticate(r.Context(), strings.TrimSpace(token))
+	return err == nil && !id.Role.IsLimited()
 }
 
 // authenticate returns the identity for a token.
@@ -169,7 +167,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 	var id identity.Identity
 	var err error
 	switch {
-	case strings.HasPrefix(token, identity.UserTokenPrefix):
+	case identity.IsUserToken(token):
 		id, err = s.opts.Tokens.AuthenticateUser(ctx, token)
 	case s.opts.OIDC != nil && identity.LooksLikeJWT(token):
 		id, err = s.opts.OIDC.Identify(ctx, token)

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -27,11 +28,16 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
-	list = s.rejectedAgents()
+	visibility := admin.VisibilityFromContext(ctx)
+	if !visibility.IsLimited() { // A rejected agent has no accounts.
+		list = s.rejectedAgents()
+	}
 	for _, a := range s.Directory.Agents() {
 		msg := s.toProto(directory.AgentDescription(a), a.BridgeName, time.UnixMilli(a.ConnectedAt))
-		msg.Accounts = a.Accounts
-		list = append(list, msg)
+		if accounts, isVisible := visibility.FilterAgent(a.Accounts); isVisible {
+			msg.Accounts = accounts
+			list = append(list, msg)
+		}
 	}
 	slices.SortStableFunc(list, func(a, c *adminv1.Agent) int {
 		if a.GetRefused() != c.GetRefused() {

@@ -189,7 +189,7 @@ func (d *DynamicAccountsHandler) TransitionAccounts(ctx context.Context, names [
 	if err := d.ValidateAccountCount(len(names)); err != nil {
 		return nil, err
 	}
-	names, results, err := d.expandPatterns(names)
+	names, results, err := d.expandPatterns(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -220,9 +220,9 @@ func (d *DynamicAccountsHandler) TransitionAccounts(ctx context.Context, names [
 
 // expandPatterns replaces patterns by the matching account names. It also returns a result for each pattern without a
 // match.
-func (d *DynamicAccountsHandler) expandPatterns(names []string) (list []string, unknown []*adminv1.DynamicResult,
-	err error) {
-	rows, complete := d.Accounts.List()
+func (d *DynamicAccountsHandler) expandPatterns(ctx context.Context, names []string) (list []string,
+	unknown []*adminv1.DynamicResult, err error) {
+	rows, complete := d.listVisibleRows(ctx)
 	if !complete {
 		return nil, nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
@@ -311,7 +311,7 @@ func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 func (d *DynamicAccountsHandler) ListDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListDynamicAccountsRequest]) (*connect.Response[adminv1.ListDynamicAccountsResponse],
 	error) {
-	list, err := d.listAccounts(r.Msg)
+	list, err := d.listAccounts(ctx, r.Msg)
 	if err != nil {
 		return nil, err
 	}
@@ -324,6 +324,9 @@ func (d *DynamicAccountsHandler) ListDynamicAccounts(ctx context.Context,
 
 // listScanResults returns the last scan of each of Clouddriver's account sources as API messages.
 func (d *DynamicAccountsHandler) listScanResults(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
+	if admin.VisibilityFromContext(ctx).IsLimited() {
+		return nil, nil // A scan covers all of Clouddriver's accounts.
+	}
 	scans, err := d.ScanResults(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
@@ -351,9 +354,9 @@ func (d *DynamicAccountsHandler) listScanResults(ctx context.Context) ([]*adminv
 	return list, nil
 }
 
-func (d *DynamicAccountsHandler) listAccounts(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount,
-	error) {
-	rows, complete := d.Accounts.List()
+func (d *DynamicAccountsHandler) listAccounts(ctx context.Context,
+	m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount, error) {
+	rows, complete := d.listVisibleRows(ctx)
 	if !complete {
 		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
@@ -373,6 +376,14 @@ func (d *DynamicAccountsHandler) listAccounts(m *adminv1.ListDynamicAccountsRequ
 		}
 	}
 	return list, nil
+}
+
+// listVisibleRows returns the dynamic accounts that the caller can see.
+func (d *DynamicAccountsHandler) listVisibleRows(ctx context.Context) (rows []store.DynamicAccount, complete bool) {
+	rows, complete = d.Accounts.List()
+	visibility := admin.VisibilityFromContext(ctx)
+	return slices.DeleteFunc(slices.Clone(rows),
+		func(row store.DynamicAccount) bool { return visibility.Excludes(row.Name) }), complete
 }
 
 func matchesFilter(row store.DynamicAccount, m *adminv1.ListDynamicAccountsRequest) bool {

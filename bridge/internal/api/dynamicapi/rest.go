@@ -29,19 +29,19 @@ var openAPISpec []byte
 // Routes returns the REST API for dynamic accounts.
 func (d *DynamicAccountsHandler) Routes() []admin.Route {
 	return []admin.Route{
-		admin.ReadRoute("GET /v1/accounts", d.restList),
-		admin.ReadRoute("GET /v1/accounts/{name}", d.restGet),
-		admin.WriteRoute("POST /v1/accounts", d.restPost),
-		admin.WriteRoute("PUT /v1/accounts/{name}", d.restPut),
-		admin.WriteRoute("POST /v1/accounts/{name}/activate", d.restTransition(dynamic.Activate)),
-		admin.WriteRoute("POST /v1/accounts/{name}/deactivate", d.restTransition(dynamic.Deactivate)),
-		admin.WriteRoute("POST /v1/accounts/{name}/seal", d.restReplaceOrRestoreKubeconfig(true)),
-		admin.WriteRoute("POST /v1/accounts/{name}/unseal", d.restReplaceOrRestoreKubeconfig(false)),
-		admin.WriteRoute("DELETE /v1/accounts/{name}", d.restTransition(dynamic.Delete)),
+		admin.ReadRoute("GET /v1/accounts", d.restList).ScopeAware(),
+		admin.ReadRoute("GET /v1/accounts/{name}", d.restGet).ScopeAware(),
+		admin.WriteRoute("POST /v1/accounts", d.restPost).ScopeAware(),
+		admin.WriteRoute("PUT /v1/accounts/{name}", d.restPut).ScopeAware(),
+		admin.WriteRoute("POST /v1/accounts/{name}/activate", d.restTransition(dynamic.Activate)).ScopeAware(),
+		admin.WriteRoute("POST /v1/accounts/{name}/deactivate", d.restTransition(dynamic.Deactivate)).ScopeAware(),
+		admin.WriteRoute("POST /v1/accounts/{name}/seal", d.restReplaceOrRestoreKubeconfig(true)).ScopeAware(),
+		admin.WriteRoute("POST /v1/accounts/{name}/unseal", d.restReplaceOrRestoreKubeconfig(false)).ScopeAware(),
+		admin.WriteRoute("DELETE /v1/accounts/{name}", d.restTransition(dynamic.Delete)).ScopeAware(),
 		admin.ReadRoute("GET /v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write(openAPISpec) // Ignore the write error, because the client may have disconnected.
-		}),
+		}).ScopeAware(),
 	}
 }
 
@@ -69,7 +69,7 @@ func (d *DynamicAccountsHandler) restList(w http.ResponseWriter, r *http.Request
 		}
 		m.Labels[name] = value
 	}
-	list, err := d.listAccounts(m)
+	list, err := d.listAccounts(r.Context(), m)
 	if err != nil {
 		respond.Error(w, err)
 		return
@@ -93,6 +93,7 @@ func (d *DynamicAccountsHandler) CheckLoaded() error {
 
 func (d *DynamicAccountsHandler) restGet(w http.ResponseWriter, r *http.Request) {
 	row, exists := d.Accounts.Get(r.PathValue("name"))
+	exists = exists && admin.VisibilityFromContext(r.Context()).Includes(row.Name)
 	if err := d.CheckLoaded(); !exists && err != nil {
 		respond.Error(w, err)
 		return

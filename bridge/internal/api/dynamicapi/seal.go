@@ -41,7 +41,7 @@ func (d *DynamicAccountsHandler) replaceOrRestoreKubeconfigs(ctx context.Context
 	if err := d.ValidateAccountCount(len(names)); err != nil {
 		return nil, err
 	}
-	names, results, err := d.expandPatterns(names)
+	names, results, err := d.expandPatterns(ctx, names)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 		return nil
 	}
 	spec, found := g.Registry.Find(name)
-	if !found {
+	if !found || !g.Groups.IsVisible(withVisibility(ctx), &spec) {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
 	return newGroupAuthorizer(ctx)(spec)
@@ -29,7 +29,7 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 // AuthorizeCommand reports whether name is a group. If it is, the error explains why the caller cannot run a kubectl
 // command on the group.
 func (g *GroupsHandler) AuthorizeCommand(ctx context.Context, name string) (isGroup bool, err error) {
-	for _, state := range g.Groups.States() {
+	for _, state := range VisibleStates(ctx, g.Groups) {
 		if state.Name != name {
 			continue
 		}

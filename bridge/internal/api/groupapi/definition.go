@@ -3,6 +3,8 @@ package groupapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -24,7 +26,7 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	preview, err := g.Groups.PreviewDefinition(&change.Spec)
+	preview, err := g.Groups.PreviewDefinition(withVisibility(ctx), &change.Spec)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -40,6 +42,10 @@ func (g *GroupsHandler) GetGroupDefinition(
 	ctx context.Context, r *connect.Request[adminv1.GetGroupDefinitionRequest],
 ) (*connect.Response[adminv1.GetGroupDefinitionResponse], error) {
 	spec, row, err := g.Registry.Load(ctx, r.Msg.GetName())
+	exists := err == nil || errors.Is(err, group.ErrUnreadableDefinition)
+	if exists && !g.Groups.IsVisible(withVisibility(ctx), &spec) {
+		err = fmt.Errorf("group %q: %w", r.Msg.GetName(), group.ErrNoDynamicGroup)
+	}
 	if err != nil {
 		return nil, toConnectError(err)
 	}

@@ -58,7 +58,7 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 // withCaller returns a context whose operations are recorded for, and impersonate, the caller of the admin API.
 func withCaller(ctx context.Context) context.Context {
 	caller := admin.CallerFromContext(ctx)
-	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	return call.WithCaller(withVisibility(ctx), call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
 }
 
 func comparisonError(err error) error {

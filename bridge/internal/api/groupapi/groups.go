@@ -11,7 +11,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -26,12 +25,12 @@ type GroupsHandler struct {
 	Syncs    *group.BackgroundSyncs
 }
 
-// ListGroups returns all groups with their waves and their last rollout.
+// ListGroups returns the visible groups with their waves and their last rollout.
 func (g *GroupsHandler) ListGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
-	response := &adminv1.ListGroupsResponse{Stopped: g.Breaker.OpenReason()}
+	response := &adminv1.ListGroupsResponse{Stopped: BreakerReason(ctx, g.Breaker)}
 	databaseAvailable := true
-	for _, s := range g.Groups.States() {
+	for _, s := range VisibleStates(ctx, g.Groups) {
 		msg := stateToProto(s)
 		if err := g.addSettings(ctx, msg); err != nil {
 			return nil, err
@@ -91,7 +90,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 		return nil, err
 	}
 	caller := admin.CallerFromContext(ctx)
-	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	ctx = withCaller(ctx)
 	var rolloutID string
 	var result group.SyncResult
 	var err error

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
@@ -53,7 +54,7 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 		return nil, respond.Unavailable(err)
 	}
 	response := &adminv1.ListGroupProblemsResponse{
-		CircuitBreaker: h.Breaker.OpenReason(), Truncated: snapshot.isTruncated,
+		CircuitBreaker: BreakerReason(ctx, h.Breaker), Truncated: snapshot.isTruncated,
 	}
 	for _, status := range snapshot.rollouts {
 		if problem := rolloutProblem(status, r.Msg.GetAccount(), time.Now()); problem != nil {
@@ -61,7 +62,7 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 		}
 	}
 	if r.Msg.GetAccount() == "" {
-		for _, s := range h.Groups.States() {
+		for _, s := range VisibleStates(ctx, h.Groups) {
 			if reason := cmp.Or(s.HiddenReason, s.WaveProblem); reason != "" {
 				response.Groups = append(response.Groups, &adminv1.GroupProblem{Group: s.Name, Reason: reason})
 			}
@@ -71,7 +72,8 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 }
 
 func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapshot, error) {
-	if last := h.cached.Load(); last != nil && time.Since(last.readAt) < problemCacheTTL {
+	usesCache := !admin.VisibilityFromContext(ctx).IsLimited()
+	if last := h.cached.Load(); usesCache && last != nil && time.Since(last.readAt) < problemCacheTTL {
 		return last, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemQueryTimeout)
@@ -94,9 +96,9 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 			}
 		}
 	}
-	if len(halted) > maxWarnings {
+	if usesCache && len(halted) > maxWarnings {
 		h.cached.Store(snapshot)
-	} else {
+	} else if usesCache {
 		h.cached.Store(nil)
 	}
 	return snapshot, nil

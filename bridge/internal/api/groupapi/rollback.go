@@ -5,8 +5,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
@@ -20,15 +18,14 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	if err := g.Authorize(ctx, m.GetGroup()); err != nil {
 		return nil, err
 	}
-	caller := admin.CallerFromContext(ctx)
-	ctx = call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	ctx = withCaller(ctx)
 	status, err := g.Groups.RollBack(ctx, m.GetGroup(),
 		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait()})
 	if err != nil {
 		return nil, rolloutError(err)
 	}
-	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: rolloutToProto(status)}), nil
+	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: rolloutToProto(ctx, status)}), nil
 }
 
 func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollback {

@@ -31,7 +31,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	if err := validateListRollouts(m); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	list, hasMore, err := g.Groups.ListRollouts(ctx, group.RolloutQuery{
+	list, hasMore, err := g.Groups.ListRollouts(withVisibility(ctx), group.RolloutQuery{
 		Group: m.GetGroup(), AllGroups: m.GetAllGroups(), ID: m.GetId(), State: m.GetState(), BeforeID: m.GetBeforeId(),
 		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
 	})
@@ -40,7 +40,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	}
 	response := &adminv1.ListRolloutsResponse{HasMore: hasMore}
 	for _, status := range list {
-		message := rolloutToProto(status)
+		message := rolloutToProto(ctx, status)
 		spec, found := g.Registry.Find(status.Group)
 		message.CanManage, message.GroupDeleted = found && newGroupAuthorizer(ctx)(spec) == nil, !found
 		response.Rollouts = append(response.Rollouts, message)
@@ -61,7 +61,7 @@ func validateListRollouts(m *adminv1.ListRolloutsRequest) error {
 	return nil
 }
 
-func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
+func rolloutToProto(ctx context.Context, s group.RolloutStatus) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
@@ -85,7 +85,9 @@ func rolloutToProto(s group.RolloutStatus) *adminv1.Rollout {
 			uint32(wave.MaxConcurrent)
 		message.Waves[i].SoakLeftMs = uint32(wave.SoakLeft.Milliseconds())
 	}
-	message.WaveWarnings = s.WaveWarnings
+	if !admin.VisibilityFromContext(ctx).IsLimited() { // The warnings name accounts that the rollout left out.
+		message.WaveWarnings = s.WaveWarnings
+	}
 	return message
 }
 
@@ -116,9 +118,12 @@ func rolloutError(err error) error {
 	return respond.Unavailable(err)
 }
 
-// lastRollout returns the newest rollout of a group, or nil if there is none.
+// lastRollout returns the newest visible rollout of a group, or nil if there is none.
 func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Rollouts(ctx, name, "", 1)
+	if ctx = withVisibility(ctx); len(list) > 0 && !group.CanViewMembers(ctx, list[0].Members) {
+		list, _, err = g.Groups.ListRollouts(ctx, group.RolloutQuery{Group: name, Limit: 1})
+	}
 	for _, s := range list {
 		rollback := rollbackToProto(s.Group, s.Rollback)
 		last = &adminv1.Group_Last{

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
@@ -62,8 +63,8 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 	return warnings, nil
 }
 
-// findUnresolvedRollouts returns the rollouts of existing groups that findHalted finds within window, and that no
-// later rollout from findSucceeded has resolved.
+// findUnresolvedRollouts returns the visible rollouts of existing groups that findHalted finds within window, and that
+// no later rollout from findSucceeded has resolved.
 func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window time.Duration,
 	findHalted func(context.Context, time.Duration, int) ([]store.RolloutSummary, error),
 	findSucceeded func(context.Context, int64) ([]store.RolloutSummary, error),
@@ -76,13 +77,23 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 	if err != nil {
 		return nil, err
 	}
-	exists := map[string]bool{}
-	for _, spec := range groups.Specs() {
-		exists[spec.Name] = true
+	isVisible := visibleGroups(ctx, groups)
+	halted = slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
+		return !isVisible[r.Group]
+	})
+	if !admin.VisibilityFromContext(ctx).IsLimited() {
+		return halted, nil
 	}
-	return slices.DeleteFunc(unresolvedRollouts(halted, succeeded), func(r store.RolloutSummary) bool {
-		return !exists[r.Group]
-	}), nil
+	var visible []store.RolloutSummary
+	for _, r := range halted {
+		switch _, _, err := groups.ListRollouts(withVisibility(ctx), group.RolloutQuery{AllGroups: true, ID: r.ID}); {
+		case err == nil:
+			visible = append(visible, r)
+		case !errors.Is(err, group.ErrNoRollout):
+			return nil, err
+		}
+	}
+	return visible, nil
 }
 
 func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {

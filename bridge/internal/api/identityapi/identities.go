@@ -69,7 +69,7 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin()}), nil
 }
 
-// ListTokens returns the metadata of all tokens.
+// ListTokens returns the metadata of the tokens whose accounts the caller can see.
 func (i *IdentitiesHandler) ListTokens(ctx context.Context,
 	_ *connect.Request[adminv1.ListTokensRequest]) (*connect.Response[adminv1.ListTokensResponse], error) {
 	tokens, err := i.Tokens.List(ctx)
@@ -78,6 +78,9 @@ func (i *IdentitiesHandler) ListTokens(ctx context.Context,
 	}
 	response := &adminv1.ListTokensResponse{}
 	for _, t := range tokens {
+		if !admin.VisibilityFromContext(ctx).IncludesAll(t.AccountPatterns) {
+			continue
+		}
 		response.Tokens = append(response.Tokens, &adminv1.Token{
 			Id: t.ID, Accounts: t.AccountPatterns, Description: t.Description, Revoked: t.RevokedAt != 0,
 			Uses: uint32(t.MaxUses), Used: uint32(t.UseCount), Role: t.Role,

@@ -66,11 +66,14 @@ func (f *FreezeHandler) ListFreezes(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	all, _, _ := f.RegisteredAccounts()
-	response := &adminv1.ListFreezesResponse{}
+	response, visibility := &adminv1.ListFreezesResponse{}, admin.VisibilityFromContext(ctx)
 	for _, freeze := range list {
+		if !visibility.Overlaps(freeze.Pattern) {
+			continue
+		}
 		msg := freezeToProto(freeze)
 		for _, a := range all {
-			if glob.Match(freeze.Pattern, a.Declaration.GetName()) {
+			if name := a.Declaration.GetName(); glob.Match(freeze.Pattern, name) && visibility.Includes(name) {
 				msg.Accounts++
 			}
 		}

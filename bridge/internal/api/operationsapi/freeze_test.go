@@ -32,7 +32,8 @@ func (f *fakeFreezes) Delete(_ context.Context, patterns []string) error {
 func TestFreezeAccounts_ValidatesAndRecordsActor(t *testing.T) {
 	fake := &fakeFreezes{}
 	f := &FreezeHandler{Freezes: fake}
-	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Name: "ada"}})
+	ctx := admin.WithCaller(t.Context(),
+		admin.Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleOperator}})
 	soon := timestamppb.New(time.Now().Add(time.Hour))
 	past, far := &timestamppb.Timestamp{Seconds: 1_577_836_800}, &timestamppb.Timestamp{Seconds: 2_934_208_800}
 	a, many := []string{"a"}, strings.Fields(strings.Repeat("a ", 101))

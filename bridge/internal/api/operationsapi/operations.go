@@ -89,6 +89,7 @@ func (o *OperationsHandler) ListOperations(ctx context.Context,
 	list, err := o.History.Operations(ctx, store.OperationFilter{
 		ID:            m.GetId(),
 		Account:       m.GetAccount(),
+		Accounts:      admin.VisibilityFromContext(ctx).AccountSet(),
 		Verb:          m.GetVerb(),
 		Outcome:       m.GetOutcome(),
 		User:          m.GetUser(),
@@ -153,6 +154,9 @@ func (o *OperationsHandler) ListOperationsModes(ctx context.Context,
 	}
 	response := &adminv1.ListOperationsModesResponse{DefaultMode: o.Modes.Default()}
 	for _, m := range modes {
+		if !admin.VisibilityFromContext(ctx).Overlaps(m.Pattern) {
+			continue
+		}
 		response.Modes = append(response.Modes, &adminv1.OperationsMode{
 			Pattern: m.Pattern,
 			Mode:    m.Mode,

@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/receipt"
@@ -47,6 +48,7 @@ func (s *ReceiptsHandler) ListReceipts(ctx context.Context,
 		return nil, err
 	}
 	filter := store.OperationFilter{
+		Accounts:    admin.VisibilityFromContext(ctx).AccountSet(),
 		Execution:   r.Msg.GetExecution(),
 		Application: r.Msg.GetApplication(),
 		Group:       r.Msg.GetGroup(),

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/session/agentmetrics"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -24,7 +25,8 @@ const (
 
 // ActivityHandler serves statistics about operations and cache lag for the last hour.
 type ActivityHandler struct {
-	OperationCounts func(ctx context.Context, within time.Duration) ([]store.OperationsPerMinute, error)
+	OperationCounts func(ctx context.Context, within time.Duration,
+		accounts *store.AccountSet) ([]store.OperationsPerMinute, error)
 	CommitLatencies func() []agentmetrics.CommitLatency
 	cachedResponse  atomic.Pointer[cachedActivity]
 }
@@ -39,10 +41,18 @@ type cachedActivity struct {
 func (a *ActivityHandler) GetActivity(ctx context.Context,
 	_ *connect.Request[adminv1.GetActivityRequest]) (*connect.Response[adminv1.GetActivityResponse], error) {
 	now := time.Now()
+	if accounts := admin.VisibilityFromContext(ctx).AccountSet(); accounts != nil {
+		// The cached response and the cache lag cover all accounts.
+		operations, err := a.OperationCounts(ctx, activityPeriod, accounts)
+		if err != nil {
+			return nil, respond.Unavailable(err)
+		}
+		return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: bucketByMinute(now, operations, nil)}), nil
+	}
 	if last := a.cachedResponse.Load(); last != nil && now.Sub(last.computedAt) < activityCacheTTL {
 		return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: last.minuteBuckets}), nil
 	}
-	operations, err := a.OperationCounts(ctx, activityPeriod)
+	operations, err := a.OperationCounts(ctx, activityPeriod, nil)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}

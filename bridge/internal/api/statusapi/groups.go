@@ -24,12 +24,16 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	if len(s.GroupRegistry.Specs()) == 0 {
 		return nil
 	}
-	groups := &doctor.GroupsStatus{UnavailableReasons: s.Groups.Problems()}
-	if reason := s.Groups.Breaker.OpenReason(); reason != "" {
+	groups := &doctor.GroupsStatus{}
+	if reason := groupapi.BreakerReason(ctx, s.Groups.Breaker); reason != "" {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason,
 			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
-	for _, state := range s.Groups.States() {
+	for _, state := range groupapi.VisibleStates(ctx, s.Groups) {
+		if state.HiddenReason != "" {
+			groups.UnavailableReasons = append(groups.UnavailableReasons,
+				fmt.Sprintf("group %q: %s", state.Name, state.HiddenReason))
+		}
 		if s.Groups.DescribeFreeze(state.Name) != "" {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -65,26 +66,38 @@ type AccountLister interface {
 // GetStatus returns the state, sessions and problems of this bridge.
 func (s *StatusHandler) GetStatus(ctx context.Context,
 	_ *connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
-	keys := s.Keyring.KeyIDs()
-	rows, links := s.Cache.CommittedTotals()
+	visibility := admin.VisibilityFromContext(ctx)
+	response := &adminv1.GetStatusResponse{
+		Version: s.Version, Bridge: s.Config.Name, Started: timestamppb.New(s.StartedAt), CaPin: s.Trust.Pin(),
+		Sessions: s.listSessions(visibility), Release: s.Release, CacheMode: s.Config.Cache.Mode,
+		AgentsAddress: s.Trust.AgentsAddress(), AgentsTlsNames: s.Trust.CertificateNames(),
+		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
+	}
 	bridgeProblems, starting := s.Monitor.BridgeProblems(), []string(nil)
 	if ready, reason := s.Monitor.Readiness(); !ready {
 		starting = []string{reason}
 	}
-	var pollProblems []string
-	for _, p := range s.Polls.Problems() {
-		pollProblems = append(pollProblems, p.String())
+	if !visibility.IsLimited() {
+		keys := s.Keyring.KeyIDs()
+		response.SealingKey, response.FormerKeys = keys[len(keys)-1], keys[:len(keys)-1]
+		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
+		response.Operations = s.Runner.Count()
+	} else if len(bridgeProblems) > 0 { // The problems of a bridge can name agents and accounts.
+		bridgeProblems = []string{`the bridge is degraded; ask an operator to run "fairlead doctor"`}
 	}
-	return connect.NewResponse(&adminv1.GetStatusResponse{
-		Version: s.Version, Bridge: s.Config.Name, Started: timestamppb.New(s.StartedAt), CaPin: s.Trust.Pin(),
-		Sessions: s.listSessions(), Problems: slices.Concat(bridgeProblems, s.Monitor.AccountProblems(), pollProblems,
-			starting, s.groupProblems(ctx)),
-		RowsWritten: rows, LinksWritten: links, Operations: s.Runner.Count(),
-		AgentsAddress: s.Trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
-		Bridges: s.listBridges(slices.Concat(bridgeProblems, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
-		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
-		Release: s.Release, CacheMode: s.Config.Cache.Mode, PollProblems: pollProblems,
-	}), nil
+	response.PollProblems = s.listPollProblems(visibility)
+	response.Problems = slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility), response.PollProblems,
+		starting, s.groupProblems(ctx))
+	response.Bridges = s.listBridges(slices.Concat(bridgeProblems, starting))
+	return connect.NewResponse(response), nil
+}
+
+// listPollProblems returns the problems with Clouddriver's polls of the visible accounts.
+func (s *StatusHandler) listPollProblems(visibility identity.Visibility) (list []string) {
+	for _, p := range s.Polls.ProblemsOf(visibility.Includes) {
+		list = append(list, p.String())
+	}
+	return list
 }
 
 // listBridges returns this bridge, followed by the other running bridges in sorted order.
@@ -119,10 +132,14 @@ func (s *StatusHandler) SetLogLevel(_ context.Context,
 	return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: previous}), nil
 }
 
-func (s *StatusHandler) listSessions() []*adminv1.Session {
+func (s *StatusHandler) listSessions(visibility identity.Visibility) []*adminv1.Session {
 	sessions := s.Sessions.Sessions()
 	list := make([]*adminv1.Session, 0, len(sessions))
 	for _, sess := range sessions {
+		visibleAccounts, isVisible := visibility.FilterAgent(sess.Accounts)
+		if !isVisible {
+			continue
+		}
 		list = append(list, &adminv1.Session{
 			Session:       sess.SessionID,
 			Agent:         sess.Agent.GetName(),
@@ -132,7 +149,7 @@ func (s *StatusHandler) listSessions() []*adminv1.Session {
 			Outdated:      session.UpgradeReason(sess.Agent, s.Version),
 			RemoteAddress: sess.RemoteAddr,
 			Since:         timestamppb.New(sess.StartedAt),
-			Accounts:      sess.Accounts,
+			Accounts:      visibleAccounts,
 		})
 	}
 	return list

@@ -76,7 +76,7 @@ func (v *ApplicationsHandler) addUnindexedApplications(ctx context.Context, m *a
 	applications map[string]*inventory.Application, status *adminv1.InventoryStatus) error {
 	filter := v.applicationFilter()
 	filter.Substring, filter.Account, filter.Limit = m.GetContains(), m.GetAccount(), maxResults+1
-	ids, err := v.Cache.LogicalIDs(ctx, filter)
+	ids, err := v.listVisibleApplicationIDs(ctx, filter)
 	if err != nil {
 		return err
 	}

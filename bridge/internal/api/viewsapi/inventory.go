@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -27,19 +28,21 @@ const (
 	maxTextLength = 512
 )
 
-// accountPatterns returns the patterns that restrict the caller's results, and reports whether any restriction applies.
+// accountPatterns returns the patterns of an account manager, and reports whether the caller has that role. An account
+// manager sees all accounts, but the health and images only of its own.
 func accountPatterns(ctx context.Context) (patterns []string, isRestricted bool) {
-	caller := admin.CallerFromContext(ctx)
-	if caller.IsOperator() || caller.Role == identity.RoleViewer {
-		return nil, false
+	if caller := admin.CallerFromContext(ctx); caller.Role == identity.RoleAccountManager {
+		return caller.Patterns, true
 	}
-	return caller.Patterns, true
+	return nil, false
 }
 
 // canView reports whether the caller may see the health and images of an account's resources.
 func canView(ctx context.Context, account string) bool {
-	_, isRestricted := accountPatterns(ctx)
-	return !isRestricted || admin.CallerFromContext(ctx).CanManage(account)
+	if patterns, isRestricted := accountPatterns(ctx); isRestricted {
+		return glob.MatchAny(patterns, account)
+	}
+	return admin.VisibilityFromContext(ctx).Includes(account)
 }
 
 // selectAccounts returns the accounts that the caller may see, or only the given account if it is not empty.
@@ -47,8 +50,12 @@ func selectAccounts(ctx context.Context, account string) (s inventory.Selection,
 	if err := validateText("account", account); err != nil {
 		return s, err
 	}
-	caller := admin.CallerFromContext(ctx)
+	caller, visibility := admin.CallerFromContext(ctx), admin.VisibilityFromContext(ctx)
 	if account != "" {
+		if visibility.Excludes(account) {
+			return s, connect.NewError(connect.CodeNotFound,
+				fmt.Errorf(`account %q not found; run "fairlead account list" to see your accounts`, account))
+		}
 		if !canView(ctx, account) {
 			return s, caller.PermissionError(fmt.Sprintf(
 				"account %q: reading its pods and workloads requires the viewer or operator role, or the account-manager role for the account",
@@ -58,6 +65,8 @@ func selectAccounts(ctx context.Context, account string) (s inventory.Selection,
 	}
 	if _, isRestricted := accountPatterns(ctx); isRestricted {
 		s.Allows = caller.CanManage
+	} else if visibility.IsLimited() {
+		s.Allows = visibility.Includes
 	}
 	return s, nil
 }

@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -90,7 +91,7 @@ func (v *ApplicationsHandler) ListApplications(ctx context.Context,
 	if m.GetAfter() != "" {
 		filter.AfterID = applicationID(m.GetAfter())
 	}
-	ids, err := v.Cache.LogicalIDs(ctx, filter)
+	ids, err := v.listVisibleApplicationIDs(ctx, filter)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -115,11 +116,12 @@ func (v *ApplicationsHandler) ListApplications(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// findAccounts returns the sorted accounts of Clouddriver's caching agents. For example,
+// findAccounts returns the sorted, visible accounts of Clouddriver's caching agents. For example,
 // "prod/KubernetesCoreCachingAgent[1/1]" yields "prod". A shortened name requires a query, so the results are kept in
 // accountsByAgent.
 func (v *ApplicationsHandler) findAccounts(ctx context.Context, agents []string,
 	accountsByAgent map[string]string) (accounts []string, err error) {
+	visibility := admin.VisibilityFromContext(ctx)
 	for _, agent := range agents {
 		account, known := accountsByAgent[agent]
 		if !known {
@@ -129,7 +131,7 @@ func (v *ApplicationsHandler) findAccounts(ctx context.Context, agents []string,
 			}
 			accountsByAgent[agent] = account
 		}
-		if account != "" {
+		if account != "" && visibility.Includes(account) {
 			accounts = append(accounts, account)
 		}
 	}
@@ -157,8 +159,7 @@ func (v *ApplicationsHandler) GetApplication(ctx context.Context,
 		}
 		var ids []string
 		for _, owner := range owners {
-			linked, err := v.Cache.LinkedIDs(ctx, v.tableName(owner, true), members[owner], string(kind), prefix,
-				remaining)
+			linked, err := v.listVisibleLinks(ctx, owner, members[owner], kind, prefix, remaining)
 			if err != nil {
 				return nil, respond.Unavailable(err)
 			}

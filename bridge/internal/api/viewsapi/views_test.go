@@ -9,7 +9,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/viewsapi"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -28,6 +30,7 @@ func appManifests(app string) []string {
 }
 
 func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
+	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Role: identity.RoleViewer}})
 	d := storetest.Start(t).NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -37,7 +40,7 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 	v := &viewsapi.ApplicationsHandler{Cache: s, Dialect: s.Dialect()}
 	list := func(r *adminv1.ListApplicationsRequest) string {
 		t.Helper()
-		resp, err := v.ListApplications(t.Context(), connect.NewRequest(r))
+		resp, err := v.ListApplications(ctx, connect.NewRequest(r))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +72,7 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 			t.Errorf("%v: %s, want %s", r, got, want)
 		}
 	}
-	resp, err := v.GetApplication(t.Context(), connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront"}))
+	resp, err := v.GetApplication(ctx, connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront"}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +92,7 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	filtered, err := v.GetApplication(t.Context(),
+	filtered, err := v.GetApplication(ctx,
 		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront", Account: "prod"}))
 	if err != nil || len(filtered.Msg.GetObjects()) != 4 {
 		t.Errorf("filtered by account: %v %v", filtered, err)
@@ -101,7 +104,7 @@ func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 	if got, want := list(&adminv1.ListApplicationsRequest{Account: long + "-a"}), "shipping["+long+"-a] "; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	filtered, err = v.GetApplication(t.Context(),
+	filtered, err = v.GetApplication(ctx,
 		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "shipping", Account: long + "-a"}))
 	if err != nil || len(filtered.Msg.GetObjects()) != 4 {
 		t.Errorf("filtered by an account with a colon: %v %v", filtered, err)

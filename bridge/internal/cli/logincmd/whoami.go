@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 )
 
@@ -45,12 +46,13 @@ func printUser(o *cmdutil.Options, c *cobra.Command, route cmdutil.BridgeRoute, 
 	} else if o.TokenFile != "" {
 		credentials = "token file " + o.TokenFile
 	}
-	accounts := []any{}
-	for _, pattern := range user.Accounts {
-		accounts = append(accounts, pattern)
+	fields := map[string]any{"user": user.Name, "role": user.Role, "accounts": toList(user.Accounts),
+		"bridge": bridge, "credentials": credentials}
+	isLimited := identity.Role(user.Role).IsLimited()
+	if isLimited {
+		fields["visibleAccounts"] = toList(user.VisibleAccounts)
 	}
-	document, err := structpb.NewStruct(map[string]any{"user": user.Name, "role": user.Role, "accounts": accounts,
-		"bridge": bridge, "credentials": credentials})
+	document, err := structpb.NewStruct(fields)
 	if err != nil {
 		return err
 	}
@@ -63,7 +65,17 @@ func printUser(o *cmdutil.Options, c *cobra.Command, route cmdutil.BridgeRoute, 
 		if len(user.Accounts) > 0 {
 			output.PrintRow(w, "Accounts:", strings.Join(user.Accounts, ", "))
 		}
+		if isLimited {
+			output.PrintRow(w, "Visible accounts:", output.TruncateList(user.VisibleAccounts))
+		}
 		output.PrintRow(w, "Bridge:", bridge)
 		output.PrintRow(w, "Credentials:", credentials)
 	})
+}
+
+func toList(texts []string) (list []any) {
+	for _, text := range texts {
+		list = append(list, text)
+	}
+	return list
 }

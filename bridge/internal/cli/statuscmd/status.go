@@ -91,19 +91,26 @@ func printStatus(o *cmdutil.Options, w io.Writer, s *adminv1.GetStatusResponse, 
 	output.PrintRow(w, "VERSION", s.GetVersion())
 	output.PrintRow(w, "STARTED", output.FormatAgo(s.GetStarted(), now))
 	output.PrintRow(w, "CA PIN", s.GetCaPin())
-	key := s.GetSealingKey()
+	// The bridge omits its key and its totals for a team role.
+	key, hasTotals := s.GetSealingKey(), s.GetSealingKey() != ""
 	if previous := s.GetFormerKeys(); len(previous) > 0 {
 		key += " (previous: " + output.TruncateList(previous) + ")"
 	}
-	output.PrintRow(w, "ENCRYPTION KEY", key)
+	if hasTotals {
+		output.PrintRow(w, "ENCRYPTION KEY", key)
+	}
 	if s.GetCacheMode() == config.CacheModePolling {
 		output.PrintRow(w, "CACHE MODE",
 			"polling (Clouddriver polls through the agents; no applications, search or resync)")
 	} else {
 		output.PrintRow(w, "CACHE MODE", cmp.Or(s.GetCacheMode(), config.CacheModeSQL))
+	}
+	if hasTotals && s.GetCacheMode() != config.CacheModePolling {
 		output.PrintRow(w, "CACHE WRITES", fmt.Sprintf("%d rows, %d links", s.GetRowsWritten(), s.GetLinksWritten()))
 	}
-	output.PrintRow(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
+	if hasTotals {
+		output.PrintRow(w, "OPERATIONS", fmt.Sprint(s.GetOperations()))
+	}
 	if len(s.GetProblems()) == 0 {
 		output.PrintRow(w, "PROBLEMS", "none")
 	}

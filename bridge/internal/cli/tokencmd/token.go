@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -47,7 +48,8 @@ it are disconnected within seconds.
 token expires. If you set --uses, agents that have already enrolled keep their access.
 
 With --role, the command creates a user token. A token with the account-manager role can manage only
-the accounts that match --accounts.`,
+the accounts that match --accounts, but sees all accounts. The team-viewer and team-manager roles
+see only the accounts that match.`,
 		Example: `  # Create an enrollment token for production accounts
   fairlead token create --accounts 'prod-*'
 
@@ -55,7 +57,10 @@ the accounts that match --accounts.`,
   fairlead token create --accounts prod-eu --uses 1 --ttl 1h
 
   # Create a read-only user token that is valid for 30 days
-  fairlead token create --role viewer --ttl 30d --description alice`,
+  fairlead token create --role viewer --ttl 30d --description alice
+
+  # Create a read-only user token that sees only one team's accounts
+  fairlead token create --role team-viewer --accounts 'team-a-*'`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if ttl < 0 || ttl > 0 && ttl < time.Second {
 				return cmdutil.UsageErrorf("--ttl must be at least 1s, got %s; omit it for a token that never expires", ttl)
@@ -90,7 +95,7 @@ the accounts that match --accounts.`,
 	create.Flags().DurationVar(&ttl, "ttl", 0, "token lifetime, such as 30d (0 means that the token never expires)")
 	create.Flags().StringVar(&description, "description", "", "description to show in \"fairlead token list\"")
 	create.Flags().Uint32Var(&uses, "uses", 0, "maximum number of agents that can enroll (0 is unlimited)")
-	create.Flags().StringVar(&role, "role", "", "create a user token with this role: viewer, account-manager, or operator")
+	create.Flags().StringVar(&role, "role", "", "create a user token with this role: "+identity.RoleNames)
 	return create
 }
 

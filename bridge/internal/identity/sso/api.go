@@ -25,6 +25,8 @@ type User struct {
 	Role string `json:"role"`
 	// Accounts are the patterns that an account manager may change.
 	Accounts []string `json:"accounts,omitempty"`
+	// VisibleAccounts are the patterns and account names that a team role can see.
+	VisibleAccounts []string `json:"visibleAccounts,omitempty"`
 	// RoleHint explains why a rule that might grant more permissions could not be applied.
 	RoleHint string `json:"roleHint,omitempty"`
 }

@@ -47,7 +47,7 @@ func NewRedactor(secrets ...string) *Redactor {
 // of each match.
 var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
-	regexp.MustCompile(`\b(fl[ta]_)[A-Za-z0-9_-]{6,}`),
+	regexp.MustCompile(`\b(fl[tau]_)[A-Za-z0-9_-]{6,}`),
 	regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{5,}\.[A-Za-z0-9_-]{5,}\.[A-Za-z0-9_-]*`),
 	regexp.MustCompile(`\b(hvs\.|hvb\.|s\.)[A-Za-z0-9]{20,}`),
 	regexp.MustCompile(`\b(AKIA|ASIA)[A-Z0-9]{12,}`),

@@ -17,6 +17,7 @@ func TestRedactor_RemovesSecretsInEveryForm(t *testing.T) {
 		"base64":           "data: " + base64.StdEncoding.EncodeToString([]byte(secret)),
 		"in a URL":         "http://h/?x=" + url.QueryEscape(secret),
 		"enrollment token": "agent sent flt_hunter2hunter2",
+		"team token":       `got flu_hunter2hunter2`,
 		"user token":       `{"token":"fla_hunter2hunter2"}`,
 		"JWT":              "got eyJhbGciOi.eyJzdWIiOi.hunter2 from",
 		"Vault token":      "hvs.hunter2hunter2hunter2hunter2",

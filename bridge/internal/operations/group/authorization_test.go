@@ -192,7 +192,7 @@ func TestStates_ReportMissingCommonRole(t *testing.T) {
 		w := newFixture(3)
 		w.setPermissions(0, "ops", "eu")
 		w.setPermissions(1, c.read, c.write)
-		preview, err := w.groups().PreviewDefinition(&w.specs[0])
+		preview, err := w.groups().PreviewDefinition(t.Context(), &w.specs[0])
 		must.NoError(t, err)
 		for _, got := range []string{w.groups().States()[0].WaveProblem, preview.WaveProblem} {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -19,7 +20,7 @@ type DefinitionPreview struct {
 }
 
 // PreviewDefinition compares a spec with the current group of the same name, if there is one.
-func (g *Groups) PreviewDefinition(spec *groupspec.Spec) (DefinitionPreview, error) {
+func (g *Groups) PreviewDefinition(ctx context.Context, spec *groupspec.Spec) (DefinitionPreview, error) {
 	all, complete := g.Accounts.List()
 	if !complete {
 		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
@@ -39,7 +40,8 @@ func (g *Groups) PreviewDefinition(spec *groupspec.Spec) (DefinitionPreview, err
 	}
 	slices.Sort(p.Added)
 	slices.Sort(p.Removed)
-	names := accountNames(all)
+	canView, _ := visibilityOf(ctx)
+	names := slices.DeleteFunc(accountNames(all), func(name string) bool { return !canView(name) })
 	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
 		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), g.valueWarnings(spec))
 	return p, nil

@@ -46,7 +46,7 @@ func (g *Groups) findOutdatedCauses(ctx context.Context, group string, keys []st
 		if err != nil {
 			return causes, err
 		}
-		if r == nil || !r.detail.ObjectsMarkedOutdated {
+		if r == nil || !r.detail.ObjectsMarkedOutdated || !CanViewMembers(ctx, r.state.Members) {
 			continue
 		}
 		cause := r.outdatedCause(rollbacks[r.row.ID])

@@ -45,7 +45,8 @@ func (r *journalRecord) changedAnything() bool {
 func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*journalRecord, error) {
 	if id != "" {
 		r, err := g.findRecord(ctx, id)
-		if err == nil && (r == nil || r.row.Group != group || r.row.Verb == store.RollbackVerb) {
+		if err == nil && (r == nil || r.row.Group != group || r.row.Verb == store.RollbackVerb ||
+			!CanViewMembers(ctx, r.state.Members)) {
 			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, ErrNoRollout, id)
 		}
 		return r, err
@@ -61,6 +62,10 @@ func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*jou
 			continue
 		}
 		if r, err := g.findRecord(ctx, row.ID); err != nil || r != nil && (r.isRunning() || r.changedAnything()) {
+			if err == nil && !CanViewMembers(ctx, r.state.Members) {
+				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
+					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
+			}
 			return r, err
 		}
 	}

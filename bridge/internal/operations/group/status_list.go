@@ -28,7 +28,7 @@ type RolloutQuery struct {
 
 // ListRollouts returns the rollouts that match a query, newest first, and reports whether older rollouts match too.
 func (g *Groups) ListRollouts(ctx context.Context, q RolloutQuery) (list []RolloutStatus, hasMore bool, err error) {
-	if !q.AllGroups && g.findSpec(q.Group) == nil {
+	if spec := g.findSpec(q.Group); !q.AllGroups && (spec == nil || !g.IsVisible(ctx, spec)) {
 		return nil, false, fmt.Errorf("group %q: %w", q.Group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
@@ -47,7 +47,7 @@ func (g *Groups) ListRollouts(ctx context.Context, q RolloutQuery) (list []Rollo
 			return nil, false, err
 		}
 	}
-	rows, err := g.History.RolloutHistory(ctx, filter, q.Limit+1)
+	rows, err := g.listVisibleRollouts(ctx, filter, q.Limit+1)
 	if err != nil {
 		return nil, false, err
 	}
@@ -60,7 +60,8 @@ func (g *Groups) requireRolloutRow(ctx context.Context, group, id string) (*stor
 	switch rows, err := g.findRolloutRow(ctx, id); {
 	case err != nil:
 		return nil, err
-	case len(rows) == 1 && rows[0].Verb != store.RollbackVerb && (group == "" || rows[0].Group == group):
+	case len(rows) == 1 && rows[0].Verb != store.RollbackVerb && (group == "" || rows[0].Group == group) &&
+		g.isRolloutVisible(ctx, rows[0]):
 		return &rows[0], nil
 	case group != "":
 		return nil, fmt.Errorf("group %q has %w %q", group, ErrNoRollout, id)

@@ -2253,8 +2253,8 @@ type CreateTokenRequest struct {
 	// The number of agents that may enroll with the token, or 0 for no limit. With a limit, each agent must persist its
 	// certificate, and ttl_seconds is the time allowed for enrollment.
 	Uses uint32 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"`
-	// Empty for an agent token. "viewer", "account-manager" or "operator" for a user of this API. For an account-manager,
-	// accounts lists the managed accounts.
+	// Empty for an agent token. "viewer", "account-manager", "operator", "team-viewer" or "team-manager" for a user of
+	// this API. For an account-manager or a team role, accounts lists the user's accounts.
 	Role          string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,0 +1,40 @@
+package groupapi
+
+import (
+	"context"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+)
+
+// withVisibility returns a context in which package group hides what the caller of the admin API cannot see.
+func withVisibility(ctx context.Context) context.Context {
+	if visibility := admin.VisibilityFromContext(ctx); visibility.IsLimited() {
+		return group.WithVisibility(ctx, visibility.Includes)
+	}
+	return ctx
+}
+
+// visibleGroups returns true for the name of each existing group that the caller can see.
+func visibleGroups(ctx context.Context, groups *group.Groups) map[string]bool {
+	return groups.Visibilities(admin.VisibilityFromContext(ctx).Includes)
+}
+
+// VisibleStates returns the state of each group that the caller can see.
+func VisibleStates(ctx context.Context, groups *group.Groups) []group.State {
+	// Read the states first, so that they cannot have a hidden member that joined after the check.
+	states := groups.States()
+	isVisible := visibleGroups(ctx, groups)
+	return slices.DeleteFunc(states, func(s group.State) bool { return !isVisible[s.Name] })
+}
+
+// BreakerReason returns why the circuit breaker is open, or "" if it is closed. It omits the account counts for a team
+// role.
+func BreakerReason(ctx context.Context, breaker *group.CircuitBreaker) string {
+	reason := breaker.OpenReason()
+	if reason != "" && admin.VisibilityFromContext(ctx).IsLimited() {
+		return "the circuit breaker for groups is open because changes failed in too many accounts (an operator can reset it)"
+	}
+	return reason
+}
