@@ -16,9 +16,13 @@ import (
 )
 
 // Both decoders must read a row that Clouddriver wrote like the same row with integers, as an agent writes them.
+//
+// Clouddriver 2026.2.3 wrote testdata/clouddriver-rows.jsonl under "testenv up --stock", for a Deployment and for a
+// CronJob with an active Job of 1.0E7 completions. The query was SELECT JSON_OBJECT('id', id, 'body', body).
 func TestDecode_ReadsRowsThatClouddriverWrote(t *testing.T) {
 	const golden = "../../../../proto/cats/testdata/golden/"
-	for _, file := range []string{golden + "1.38/everything.jsonl", golden + "2026.2/everything.jsonl"} {
+	for _, file := range []string{golden + "1.38/everything.jsonl", golden + "2026.2/everything.jsonl",
+		"testdata/clouddriver-rows.jsonl"} {
 		content, err := os.ReadFile(file)
 		must.NoError(t, err)
 		checked := 0
