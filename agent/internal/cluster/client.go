@@ -27,6 +27,7 @@ type Client struct {
 	transport    *transport.Transport
 	resolver     *kindResolver
 	apiWaitNanos atomic.Int64
+	createdCount atomic.Uint32
 	// namespace is the default namespace.
 	namespace string
 	// noRequestTimeout disables the per-request timeout.
@@ -47,6 +48,7 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 		RateLimiter:        c.limits.operationLimiter,
 		ConcurrencyLimiter: c.limits.operationConcurrencyLimiter,
 		TotalWaitNanos:     &client.apiWaitNanos,
+		CreatedCount:       &client.createdCount,
 	}
 	client.resolver = client.newResolver()
 	return client
@@ -85,6 +87,9 @@ func (c *Client) Server() string { return c.cluster.connection.server }
 
 // APIWaitTime returns the total time spent waiting for response headers from the API server.
 func (c *Client) APIWaitTime() time.Duration { return time.Duration(c.apiWaitNanos.Load()) }
+
+// CreatedCount returns the number of resources that the API server has created for the operation.
+func (c *Client) CreatedCount() uint32 { return c.createdCount.Load() }
 
 // Warn records a warning and ignores duplicates.
 func (c *Client) Warn(text string) {

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"encoding/json"
+	"io"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -9,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/cli-runtime/pkg/resource"
+
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // configMapInfo parses a ConfigMap manifest into a resource.Info.
@@ -36,6 +39,20 @@ func TestSplitByApplyMode_DoesNotModifyManifest(t *testing.T) {
 		}
 		if diff := cmp.Diff(want, info.Object); diff != "" {
 			t.Error(diff)
+		}
+	}
+}
+
+func TestApply_CountsCreatedResources(t *testing.T) {
+	env := newTestEnv(t)
+	for name, serverSide := range map[string]bool{"client": false, "server": true} {
+		op := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: env.agentNS,
+			ServerSide: serverSide, Manifests: configMapManifest(name, "1")}}}
+		for _, want := range []uint32{1, 0} {
+			outcome := env.execute(t.Context(), op, io.Discard)
+			if len(outcome.GetFailures()) > 0 || outcome.CreatedCount == nil || outcome.GetCreatedCount() != want {
+				t.Errorf("%s: got %v, want %d created", name, outcome, want)
+			}
 		}
 	}
 }

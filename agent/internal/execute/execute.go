@@ -140,6 +140,9 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.stderrLines, Effects: r.effects,
 		DurationMs: uint64(r.APIWaitTime().Milliseconds()), Causes: r.causes,
 	}
+	if op.GetApply() != nil || op.GetCreate() != nil {
+		outcome.CreatedCount = new(r.CreatedCount())
+	}
 	if err == nil {
 		return outcome
 	}

@@ -28,6 +28,8 @@ type Transport struct {
 	StallTimeout time.Duration
 	// TotalWaitNanos accumulates the nanoseconds spent waiting for response headers. It may be nil.
 	TotalWaitNanos *atomic.Int64
+	// CreatedCount counts the responses with the status 201 Created. It may be nil.
+	CreatedCount *atomic.Uint32
 	// DryRun makes every mutating request a server-side dry run.
 	DryRun bool
 	// headers and userAgentSuffix are added to every request; see SetCaller. The start of the user agent must not
@@ -79,6 +81,9 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		cleanup()
 		return nil, t.preferContextCause(err)
+	}
+	if t.CreatedCount != nil && resp.StatusCode == http.StatusCreated {
+		t.CreatedCount.Add(1)
 	}
 	if req.Method != http.MethodGet && resp.StatusCode >= http.StatusInternalServerError &&
 		!strings.HasPrefix(resp.Header.Get("Content-Type"), "application/") {

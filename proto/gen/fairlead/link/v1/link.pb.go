@@ -4749,7 +4749,10 @@ type Outcome struct {
 	// another agent as long as it would if none were connected.
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// For a Get with diagnose, why the workload is not healthy. The most serious cause is first.
-	Causes        []*Cause `protobuf:"bytes,11,rep,name=causes,proto3" json:"causes,omitempty"`
+	Causes []*Cause `protobuf:"bytes,11,rep,name=causes,proto3" json:"causes,omitempty"`
+	// For an Apply or a Create, the number of resources that the API server created rather than updated. Agents of 0.3.0
+	// and earlier never set this field.
+	CreatedCount  *uint32 `protobuf:"varint,12,opt,name=created_count,json=createdCount,proto3,oneof" json:"created_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4859,6 +4862,13 @@ func (x *Outcome) GetCauses() []*Cause {
 		return x.Causes
 	}
 	return nil
+}
+
+func (x *Outcome) GetCreatedCount() uint32 {
+	if x != nil && x.CreatedCount != nil {
+		return *x.CreatedCount
+	}
+	return 0
 }
 
 // Cause is one reason why pods of a workload's current revision are not ready. Pods with the same reason share a Cause.
@@ -7041,7 +7051,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x05frame\"4\n" +
 	"\x06Output\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x9c\x04\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xd8\x04\n" +
 	"\aOutcome\x125\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1f.fairlead.link.v1.Outcome.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x125\n" +
@@ -7055,7 +7065,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x06ran_ms\x18\t \x01(\x04R\x05ranMs\x12\x18\n" +
 	"\aleaving\x18\n" +
 	" \x01(\bR\aleaving\x12/\n" +
-	"\x06causes\x18\v \x03(\v2\x17.fairlead.link.v1.CauseR\x06causes\"\x84\x01\n" +
+	"\x06causes\x18\v \x03(\v2\x17.fairlead.link.v1.CauseR\x06causes\x12(\n" +
+	"\rcreated_count\x18\f \x01(\rH\x00R\fcreatedCount\x88\x01\x01\"\x84\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -7063,7 +7074,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x11STATE_NOT_STARTED\x10\x02\x12\x15\n" +
 	"\x11STATE_RESULT_LOST\x10\x03\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x04\x12\x11\n" +
-	"\rSTATE_UNKNOWN\x10\x05\"\xe8\x03\n" +
+	"\rSTATE_UNKNOWN\x10\x05B\x10\n" +
+	"\x0e_created_count\"\xe8\x03\n" +
 	"\x05Cause\x120\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1c.fairlead.link.v1.Cause.TypeR\x04type\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x1b\n" +
@@ -7492,6 +7504,7 @@ func file_fairlead_link_v1_link_proto_init() {
 		(*OperationUp_Output)(nil),
 		(*OperationUp_Outcome)(nil),
 	}
+	file_fairlead_link_v1_link_proto_msgTypes[55].OneofWrappers = []any{}
 	file_fairlead_link_v1_link_proto_msgTypes[59].OneofWrappers = []any{
 		(*Operation_Get)(nil),
 		(*Operation_List)(nil),
