@@ -123,6 +123,12 @@ rules:
   - apiGroups: [apps]
     resources: [deployments/scale, replicasets/scale, statefulsets/scale]
     verbs: [get, update, patch]
+  - apiGroups: [apps]
+    resources: [controllerrevisions]
+    verbs: [delete]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, delete]
 ---
 # Source: fairlead-agent/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -67,6 +67,12 @@
 - apiGroups: [apps]
   resources: [deployments/scale, replicasets/scale, statefulsets/scale]
   verbs: [get, update, patch]
+- apiGroups: [apps]
+  resources: [controllerrevisions]
+  verbs: [delete]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [list, delete]
 {{- end }}
 {{- end }}
 {{- with .extra }}
