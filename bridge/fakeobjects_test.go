@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -93,7 +94,7 @@ func (f *fakeObjects) write(verb, account, name string, content []byte, dryRun b
 	}
 	key := account + "/" + name
 	if f.Objects[key] == nil {
-		metadata["uid"] = rand.Text()
+		metadata["uid"], metadata["creationTimestamp"] = rand.Text(), time.Now().UTC().Format(time.RFC3339)
 	}
 	o := mergeObjects(f.Objects[key], patch)
 	if o["spec"] != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
@@ -40,6 +41,12 @@ func (b *Bridge) newGroups() *group.Groups {
 			}
 			slices.Sort(processes)
 			return slices.Compact(processes)
+		},
+		AgentCapabilities: func(account string) (levels []link.Capability) {
+			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
+				levels = append(levels, link.Capability(s.Capability))
+			}
+			return levels
 		},
 		HealthPolicy: b.policies.Health,
 		MaxOperations: func(account string) uint32 {

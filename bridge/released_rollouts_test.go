@@ -2,7 +2,9 @@ package bridge_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -32,6 +34,7 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 			checkVersion(t, clusters, member, s.versions[i])
 		}
 
+		clusters.setCreationTime(s.group, "notes-v2", recorded.GetRollouts()[0].GetUpdated().AsTime())
 		var response adminv1.RollBackRolloutResponse
 		callAdmin(t, b, "RollBackRollout", request, &response)
 		if rollback := response.GetRollout().GetRollback(); rollback.GetState() != "complete" {
@@ -52,6 +55,18 @@ func verifyRollouts(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, install
 		}
 		for _, member := range s.members() {
 			checkVersion(t, clusters, member, "v3")
+		}
+	}
+}
+
+// setCreationTime gives an object in a group's members the timestamp that an API server sets and the recorded fake
+// clusters lack. A rollback needs it to delete an object whose creation the agent did not confirm.
+func (f *fakeObjects) setCreationTime(group, name string, created time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for key, o := range f.Objects {
+		if strings.HasPrefix(key, group+"-") && o.Ref().Name == name {
+			o.NestedObject("metadata")["creationTimestamp"] = created.Format(time.RFC3339)
 		}
 	}
 }

@@ -110,7 +110,8 @@ func testAutomaticRollback(f rollbackFixture) {
 {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data"},
 "spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}}}}
 `+rollbackApplication("2", `"replicas":3,"progressDeadlineSeconds":2,`, unschedulable), "apply -f -", 1,
-		"rolled back 1 of 1 changed clusters:", "restored configMap settings, secret login, service web, deployment web",
+		"rolled back 1 of 1 changed clusters, 1 resource kept:",
+		"restored configMap settings, secret login, service web, deployment web",
 		"removed configMap flags", "kept persistentVolumeClaim data", "!hunter")
 	f.expectState(rollbackKinds, before)
 	f.direct("", "get persistentvolumeclaim data")
@@ -174,6 +175,7 @@ func testStatefulSetRollback(f rollbackFixture) {
 		return nil
 	}))
 	f.expect(f.t, `{"accounts":["demo*"],"settle":"2m"}`, "group set "+f.name+" -f -", 0)
+	f.expect(f.t, "", "group rollback "+f.name+" --dry-run", 0, "pod/stateful/web-1", "would be removed", "!web-0")
 	f.rollBack(0, "pod/stateful/web-1", "blocked its StatefulSet", "!web-0")
 	f.expectState("statefulset", before)
 }

@@ -9,7 +9,7 @@ import "github.com/fairlead/fairlead/internal/limits"
 //	2 2026-12 agents accept dynamic accounts (Assign, Withdraw); released in 0.1.0
 //	3 2026-12 agents generate tokens for dynamic accounts on EKS, GKE and AKS
 //	4 2026-12 agents dry-run operations (Rehearsal)
-//	5 2026-12 agents list resources again for a resync (Relist)
+//	5 2026-12 agents list resources again for a resync (Relist), and delete with preconditions
 type Capability uint32
 
 const (
@@ -21,6 +21,8 @@ const (
 	CloudTokens Capability = 3
 	// Relists is the level that an agent needs to list resources again when the bridge asks.
 	Relists Capability = 5
+	// DeletePreconditions is the level that an agent needs to honor the UID and the resourceVersion of a delete.
+	DeletePreconditions Capability = 5
 	// Oldest is the lowest peer capability that this build supports. It is the level of the first release, 0.1.0.
 	Oldest Capability = 2
 )

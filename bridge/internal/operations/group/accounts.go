@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/accountname"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // Groups wraps the account registry and the operation runner, and adds groups to both.
@@ -65,6 +66,8 @@ type Options struct {
 	Encrypter Encrypter
 	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
 	AgentProcessIDs func(account string) []string
+	// AgentCapabilities returns the capability of each connected agent that serves an account.
+	AgentCapabilities func(account string) []link.Capability
 	// HealthPolicy returns the health settings of an account. It may be nil.
 	HealthPolicy readiness.PolicyFunc
 	// MaxOperations returns an account's limit of concurrent operations, or 0 for the default. It may be nil.

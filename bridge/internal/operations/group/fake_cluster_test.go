@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // The images that do not become healthy. Any other image is healthy immediately.
@@ -42,6 +43,9 @@ type fakeCluster struct {
 	writes []string
 
 	disconnected bool
+	// capabilities has the level of each agent replica. omitsCreatedCount is true for an agent of 0.3.0 or earlier.
+	capabilities      []link.Capability
+	omitsCreatedCount bool
 	// process names the agent's process, and ledger has the IDs of the changes that it has run.
 	process string
 	ledger  map[string]bool
@@ -50,7 +54,7 @@ type fakeCluster struct {
 func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
 		objects: map[string]plan.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
-		ledger: map[string]bool{},
+		ledger: map[string]bool{}, capabilities: []link.Capability{link.Current},
 	}
 }
 
@@ -180,13 +184,21 @@ func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		metadata["namespace"] = namespace
 	}
 	c.store(key, o)
-	return doneOutcome(), toJSON(c.withStatus(o))
+	outcome := doneOutcome()
+	if !c.omitsCreatedCount {
+		if outcome.CreatedCount = new(uint32(0)); live == nil {
+			*outcome.CreatedCount = 1
+		}
+	}
+	return outcome, toJSON(c.withStatus(o))
 }
 
 func (c *fakeCluster) store(key string, o plan.Object) {
 	c.bumpVersion()
 	live, verb, uid := c.objects[key], "create", fmt.Sprint("uid-", c.version)
+	o.NestedObject("metadata")["creationTimestamp"] = time.Now().UTC().Format(time.RFC3339)
 	if live != nil {
+		o.NestedObject("metadata")["creationTimestamp"] = live.NestedObject("metadata")["creationTimestamp"]
 		verb, uid = "update", live.NestedObject("metadata").StringField("uid")
 		if template := live.NestedObject("spec")["template"]; !reflect.DeepEqual(template, o.NestedObject("spec")["template"]) {
 			c.previous[key] = template
@@ -204,16 +216,35 @@ func (c *fakeCluster) delete(op *linkv1.Delete) *linkv1.Outcome {
 	outcome := doneOutcome()
 	for _, key := range keys {
 		if live := c.objects[key]; live != nil {
+			if uid := op.GetUid(); uid != "" && uid != live.NestedObject("metadata")["uid"] {
+				return serverError("Conflict", "the UID in the precondition does not match")
+			}
 			outcome.Effects = append(outcome.Effects,
 				&linkv1.Effect{Name: live.Ref().Name, Namespace: live.Ref().Namespace, Verb: "deleted"})
 			delete(c.objects, key)
 			c.writes = append(c.writes, "delete "+key)
+			c.collectGarbage(live, op.GetCascade() == "orphan")
 			c.bumpVersion()
 		} else if !op.GetIgnoreNotFound() {
 			return notFound(op.GetKind(), op.GetName())
 		}
 	}
 	return outcome
+}
+
+// collectGarbage deletes or orphans the objects whose first owner was deleted.
+func (c *fakeCluster) collectGarbage(owner plan.Object, orphan bool) {
+	for key, o := range c.objects {
+		switch owners := o.NestedObject("metadata").ListField("ownerReferences"); {
+		case len(owners) == 0 || owners[0]["uid"] != owner.NestedObject("metadata")["uid"]:
+		case orphan:
+			c.objects[key] = fromJSON(toJSON(o)) // A dry run shares the objects with the cluster.
+			delete(c.objects[key].NestedObject("metadata"), "ownerReferences")
+		default:
+			delete(c.objects, key)
+			c.collectGarbage(o, false)
+		}
+	}
 }
 
 // modify runs a scale, a patch or a rollout command.

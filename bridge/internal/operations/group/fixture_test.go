@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -149,6 +150,10 @@ func (b *fakeBridge) groups() *Groups {
 		AgentProcessIDs: func(account string) (processes []string) {
 			b.withLock(func() { processes = []string{b.clusters[account].process} })
 			return processes
+		},
+		AgentCapabilities: func(account string) (levels []link.Capability) {
+			b.withLock(func() { levels = b.clusters[account].capabilities })
+			return levels
 		},
 		HealthPolicy: func(account string) readiness.Policy { return b.policies[account] },
 		BridgeName:   "bridge",

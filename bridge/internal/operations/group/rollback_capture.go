@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -136,6 +137,9 @@ func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (
 			}
 			entry := &r.entries[indexByKey[key]]
 			entry.Intent.AddStep(step)
+			if step.Manifest != nil && ref.IsController() && (read.object == nil || entry.Intent.Deletes) {
+				entry.Adoptable = r.listAdoptable(ctx, step)
+			}
 			entry.IsUncertain = entry.IsUncertain || mayBeChanged && mayHaveStep(read.object, step, t)
 			if t.ExpectedFingerprint != nil {
 				entry.Intent.ExpectedHash = t.ExpectedFingerprint.ContentHash
@@ -146,6 +150,19 @@ func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (
 		}
 	}
 	return rollout.Problem{}, true
+}
+
+// listAdoptable returns what the workload that a step creates could adopt, or nil if a list fails.
+func (r *stateRecorder) listAdoptable(ctx context.Context, step plan.Step) *rollback.Adoptable {
+	adoptable := &rollback.Adoptable{}
+	add := func(o plan.Object) { adoptable.UIDs = append(adoptable.UIDs, rollback.IdentityOf(o).UID) }
+	ctx = call.WithRepeatedRead(ctx) // Keep the lists out of the history.
+	for _, q := range rollback.DependentQueries(step.Manifest) {
+		if result := r.groups.visitObjects(ctx, r.member, step.Ref.Namespace, q, add); !result.ok() {
+			return nil
+		}
+	}
+	return adoptable
 }
 
 // mayHaveStep reports whether a step may already have changed a live object.
@@ -211,8 +228,25 @@ func (r *stateRecorder) recordSuccess(ctx context.Context, step plan.Step, resul
 	case wasRead && !r.isResumed && version != "" && version == rollback.ResourceVersion(before.object):
 		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, IsUnchanged: true}
 	default:
-		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, After: after.content}
+		r.outcomes[key] = rollback.Outcome{Ref: step.Ref, After: after.content,
+			WasCreated: r.wasCreated(step, result, after.object)}
 	}
+}
+
+// wasCreated returns the value of Outcome.WasCreated for the object that a successful step has left.
+func (r *stateRecorder) wasCreated(step plan.Step, result memberResult, after plan.Object) *bool {
+	if previous := r.outcomes[step.Ref.Key()]; previous.After != nil && result.outcome.GetCreatedCount() == 0 {
+		earlier, _ := plan.Decode(previous.After) // The API server returned this object for an earlier step.
+		if rollback.IdentityOf(earlier).UID != rollback.IdentityOf(after).UID {
+			return new(false)
+		}
+		return previous.WasCreated
+	}
+	count := result.outcome.CreatedCount
+	if count == nil || *count == 0 && r.isResumed { // A repeated step finds what its first attempt has created.
+		return nil
+	}
+	return new(*count > 0)
 }
 
 func (r *stateRecorder) recordDeletedBySelector(step plan.Step, effects []*linkv1.Effect) {

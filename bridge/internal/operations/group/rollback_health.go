@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -67,17 +68,46 @@ func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) 
 	return c.Ref.String() + ": " + cmp.Or(problem.Summary, problem.Reason)
 }
 
-// deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It ignores failures, because
-// the next health check tries again and the StatefulSet is reported as unhealthy.
-func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) {
-	pods, _ := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
+// deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It returns the result of
+// listing them, and ignores a failed delete, because the next health check tries again.
+func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) memberResult {
+	pods, listed := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
 		set.PodSelector())
-	for _, pod := range c.BlockingPods(set, pods) {
-		if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
-			return r.sendWrite(ctx, rollback.DeleteOperation(pod, false), false)
-		}); result.ok() && r.stateOf(pod.Ref()) == rollback.Unchanged {
-			r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: pod.Ref(), State: rollback.Removed,
-				Reason: "it was not ready and blocked its StatefulSet"})
+	find := c.BlockingPods
+	if r.DryRun {
+		find = c.PredictBlockingPods
+	}
+	for _, pod := range find(set, pods) {
+		if r.DryRun && r.stateOf(pod.Ref) == rollback.Removed {
+			continue
+		}
+		o := rollback.ObjectResult{Ref: pod.Ref, State: rollback.Removed,
+			Reason: "it was not ready and blocked its StatefulSet"}
+		if objection := cmp.Or(pod.Objection, r.checkAgent(ctx).Reason); objection != "" {
+			o.State, o.Reason = rollback.Kept, "it blocks its StatefulSet, but "+objection
+		} else if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
+			return r.sendWrite(ctx, pod.DeleteOperation(false), r.DryRun)
+		}); !result.ok() && !(r.DryRun && result.failedWith("Conflict")) {
+			continue
+		}
+		r.result.Objects = append(slices.DeleteFunc(r.result.Objects, func(earlier rollback.ObjectResult) bool {
+			return earlier.Ref == o.Ref
+		}), o)
+	}
+	return listed
+}
+
+// predictBlockingPods adds the pods that the wait for the restored StatefulSets would delete to a dry run's result.
+func (r memberRestorer) predictBlockingPods(ctx context.Context, changes []rollback.Change) {
+	for _, c := range changes {
+		if c.Ref.HasKind("statefulSet") && r.stateOf(c.Ref) == rollback.Restored {
+			set, result := r.readLiveObject(ctx, c)
+			if set != nil {
+				result = r.deleteBlockingPods(ctx, c, set)
+			}
+			if !result.ok() {
+				r.fail(ctx, "cannot list the pods of "+c.Ref.String()+": "+result.toProblem(nil, false).Reason)
+			}
 		}
 	}
 }

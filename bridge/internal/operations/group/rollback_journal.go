@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -126,13 +125,14 @@ func (r *rollbackRun) encodeRow() (err error) {
 	}
 	summary := rolloutSummary{State: &state, Rollback: &report}
 	content, err := json.Marshal(summary)
-	if len(content) > maxReportBytes {
-		for i, m := range report.Members {
-			if report.Members[i].Objects = nil; m.State == rollback.MemberNotRestored {
-				report.Members[i].Reason = cmp.Or(m.Reason, "not every resource was restored")
-			}
+	for _, isOmitted := range []func(rollback.ObjectResult) bool{
+		func(o rollback.ObjectResult) bool { return o.IsDependent && o.State == rollback.Removed },
+		func(rollback.ObjectResult) bool { return true },
+	} {
+		if len(content) > maxReportBytes {
+			report.OmitObjects(isOmitted)
+			content, err = json.Marshal(summary)
 		}
-		content, err = json.Marshal(summary)
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
@@ -75,5 +76,7 @@ func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollb
 	case !found && !r.target.detail.AutoRollback: // With autoRollback, a member without a state was not changed.
 		return nil, "the previous state was not stored", nil
 	}
-	return rollback.Changes(entries, outcomes), "", nil
+	start := time.UnixMilli(r.target.row.StartedAt)
+	period := rollback.Period{Start: start, End: start.Add(r.target.row.Age - r.target.row.HeartbeatAge)}
+	return rollback.Changes(entries, outcomes, period), "", nil
 }

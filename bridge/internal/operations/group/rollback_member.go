@@ -103,7 +103,9 @@ func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, chang
 func (r memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
 	changes := r.loadChangesWithRetry(ctx)
 	unhealthy := ""
-	if !r.DryRun {
+	if r.DryRun {
+		r.predictBlockingPods(ctx, changes)
+	} else {
 		unhealthy = r.awaitHealthy(ctx, changes, startedAt, healthTimeout)
 	}
 	for _, c := range changes {
@@ -113,7 +115,7 @@ func (r memberRestorer) completeMember(ctx context.Context, startedAt time.Time,
 	}
 	switch {
 	case !r.isActive(ctx):
-	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.State.IsProblem() }):
+	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.IsProblem() }):
 		r.result.State = rollback.MemberNotRestored
 	case unhealthy != "":
 		r.result.State, r.result.Reason = rollback.MemberUnhealthy, unhealthy
@@ -147,7 +149,8 @@ func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	interrupted := r.interrupted[r.result.Name]
 	for range maxRestoreAttempts {
 		d, result = r.tryRestore(ctx, c, interrupted)
-		interrupted = interrupted || d.Action == rollback.Recreate
+		interrupted = interrupted || d.Action == rollback.Recreate ||
+			d.Action == rollback.Remove && !result.failedWith("Conflict")
 		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
 		// write took effect.
 		lost := result.err == nil && result.outcome.GetState() != linkv1.Outcome_STATE_DONE ||
@@ -172,7 +175,7 @@ func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d r
 			Reason: reason})
 	case d.State != rollback.Unchanged:
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
-			Reason: d.Reason + r.describeEdits(ctx, c, d)})
+			Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified})
 	}
 }
 
@@ -221,7 +224,7 @@ func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, int
 			return d, nil, result
 		}
 	}
-	reason := cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}], r.newerChanges[[2]string{member, c.PlanKey}])
+	reason := r.newerChange(c)
 	if reason == "" && r.mayStopServing(c) {
 		reason = r.laterStages[member]
 	}
@@ -231,17 +234,28 @@ func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, int
 	return d, live, result
 }
 
+// newerChange returns why another rollout keeps an object, or "".
+func (r memberRestorer) newerChange(c rollback.Change) string {
+	member := r.result.Name
+	return cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}], r.newerChanges[[2]string{member, c.PlanKey}])
+}
+
 // tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
 func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
 	memberResult) {
 	d, live, result := r.decideObject(ctx, c, interrupted)
-	if d.Action == rollback.NoAction {
+	deletion := r.newDeletion(c, live)
+	if result.ok() && c.MayHaveOrphans(d, live, interrupted) {
+		result = deletion.resume(ctx, interrupted)
+		d.Reason = cmp.Or(d.Reason, deletion.note)
+	}
+	if d.Action == rollback.NoAction || !result.ok() {
 		return d, result
 	}
 	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
 	// always created.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
-		return o.State.IsProblem() && !o.Ref.HasKind("pod")
+		return o.IsProblem() && !o.Ref.HasKind("pod")
 	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
 		reason := " was not rolled back and may need it"
 		if r.DryRun {
@@ -249,13 +263,20 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 		}
 		return rollback.Decision{State: rollback.Skipped, Reason: r.result.Objects[i].Ref.String() + reason}, result
 	}
+	if failed, result := r.checkOwners(ctx, c.AddedOwners(d, live)); failed.Reason != "" {
+		return failed, result
+	}
 	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
-		if kept, result := r.checkDependents(ctx, c, live); kept.Reason != "" || !result.ok() {
+		if kept, result := deletion.check(ctx); kept.Reason != "" || !result.ok() {
+			if d.Action == rollback.Recreate { // The previous object is still missing.
+				kept = rollback.Decision{State: rollback.Failed, Reason: kept.Reason}
+			}
 			return kept, result
 		}
+		d.Reason = cmp.Or(d.Reason, deletion.note)
 	}
 	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) memberResult {
-		return r.applyDecision(ctx, c, d, live)
+		return r.applyDecision(ctx, c, d, live, deletion)
 	})
 }
 

@@ -40,7 +40,8 @@ func (w *fixture) dump() string {
 		for key, stored := range c.objects {
 			o := fromJSON(toJSON(stored))
 			maps.DeleteFunc(o.NestedObject("metadata"), func(field string, value any) bool {
-				return field == "uid" || field == "resourceVersion" || fmt.Sprint(value) == "map[]"
+				return field == "uid" || field == "resourceVersion" || field == "creationTimestamp" ||
+					fmt.Sprint(value) == "map[]"
 			})
 			all[name+" "+key] = o
 		}
@@ -254,7 +255,7 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 		w.setBehavior("shop-00", "")
 		w.setConnected("shop-01", true)
 		w.withLock(func() { clear(w.frozen) })
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
+		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3 changed clusters, 6 resources kept:")
 		w.expect(t, webKey, "1 1 1", imageField)
 		w.expect(t, "job/n/migrate", "1 1 1", imageField)
 	})

@@ -35,10 +35,14 @@ func (r memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 
 // applyDecision sends the writes of a decision, and returns the first failure.
 func (r memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
-	live plan.Object) (result memberResult) {
+	live plan.Object, deletion *deletion) (result memberResult) {
+	dependents := successResult(r.result.Name)
 	switch d.Action {
 	case rollback.Remove:
-		return r.sendWrite(ctx, rollback.DeleteOperation(live, false), r.DryRun)
+		if result = deletion.deleteRoot(ctx); !result.ok() {
+			return result
+		}
+		return deletion.deleteDependents(ctx)
 	case rollback.Update:
 		op := c.UpdateOperation(live, d.Target)
 		if op == nil {
@@ -54,8 +58,12 @@ func (r memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d 
 			(!c.Ref.HasKind("service") || !result.failedWith("Invalid")) {
 			return result
 		}
-		if result = r.sendWrite(ctx, rollback.DeleteOperation(live, true), r.DryRun); !result.ok() || r.DryRun {
+		if result = deletion.deleteRoot(ctx); !result.ok() {
 			return result
+		}
+		// Create the previous object even if dependents remain, for the same reason.
+		if dependents = deletion.deleteDependents(ctx); r.DryRun {
+			return dependents
 		}
 		result = r.sendFollowUpWrite(ctx, c.CreateOperation())
 	default:
@@ -64,7 +72,10 @@ func (r memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d 
 	if !result.ok() || r.DryRun {
 		return result
 	}
-	return r.patchRemainingFields(ctx, c, d, result)
+	if result = r.patchRemainingFields(ctx, c, d, result); !result.ok() {
+		return result
+	}
+	return dependents
 }
 
 // sendWrite does not wait for a disconnected agent, because the rollback may be stopped in the meantime.

@@ -31,7 +31,7 @@ func (r *Report) retryAdvice(command string) string {
 // hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.
 func (r *Report) hasNewerChange() bool {
 	return slices.ContainsFunc(r.Members, func(m MemberResult) bool {
-		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.State.IsProblem() })
+		i := slices.IndexFunc(m.Objects, func(o ObjectResult) bool { return o.IsProblem() })
 		return i >= 0 && m.Objects[i].State == Skipped
 	})
 }

@@ -20,11 +20,14 @@ type Change struct {
 	// before and after are nil if the object did not exist. after is meaningful only if outcomeKnown is true.
 	before, after             plan.Object
 	outcomeKnown, isUncertain bool
+	wasCreated                *bool
+	adoptable                 *Adoptable
+	period                    Period
 }
 
 // Changes returns the objects that need a rollback, in the order in which they must be restored: first the objects that
 // workloads depend on, then workloads, then pods. The objects that the rollout created come last, in reverse order.
-func Changes(entries []Entry, outcomes []Outcome) []Change {
+func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 	byKey := map[string]Outcome{}
 	for _, o := range outcomes {
 		byKey[o.Ref.Key()] = o
@@ -34,7 +37,8 @@ func Changes(entries []Entry, outcomes []Outcome) []Change {
 		o, known := byKey[e.Ref.Key()]
 		delete(byKey, e.Ref.Key())
 		c := Change{Ref: e.Ref, PlanKey: e.Ref.Key(), Intent: e.Intent, before: decode(e.Before),
-			after: decode(o.After), outcomeKnown: known, isUncertain: e.IsUncertain}
+			after: decode(o.After), outcomeKnown: known, isUncertain: e.IsUncertain, wasCreated: o.WasCreated,
+			adoptable: e.Adoptable, period: period}
 		if !c.isUncertain && (o.IsUnchanged || known && isSameObject(c.before, c.after)) {
 			continue
 		}
@@ -127,10 +131,29 @@ type Decision struct {
 	Reason string
 	// Unedited is the object as the rollout left it. It is set only if the object is skipped because of an edit.
 	Unedited plan.Object
+	// IsUnverified is the value for ObjectResult.IsUnverified.
+	IsUnverified bool
+}
+
+// Keep returns the decision not to delete an object.
+func Keep(reason string) Decision { return Decision{State: Kept, Reason: reason} }
+
+// KeepUnverified returns the decision not to delete an object because a check could not run.
+func KeepUnverified(reason string) Decision {
+	return Decision{State: Kept, Reason: reason, IsUnverified: true}
+}
+
+// MayHaveOrphans reports whether an object that the rollout created is already gone, and may have left dependents.
+func (c Change) MayHaveOrphans(d Decision, live plan.Object, interrupted bool) bool {
+	isReplaced := c.after != nil && uidOf(c.after) != uidOf(c.before) && uidOf(c.after) != uidOf(live)
+	return d.Action == NoAction && d.State == Removed ||
+		interrupted && (isReplaced && d.State == Restored || live == nil && c.IsCreation() && !c.outcomeKnown)
 }
 
 const (
 	reasonChanged    = "it was changed after the rollout"
+	reasonClaims     = "removing it would delete its volume claims"
+	reasonForeign    = "someone else created it during the rollout, so its previous state was not stored"
 	reasonFinalizers = "its finalizers may delete data"
 	reasonJob        = "a Job's effects cannot be undone"
 )
@@ -178,16 +201,19 @@ func (c Change) decideCreated(live plan.Object) Decision {
 		return Decision{State: Unchanged}
 	case c.Ref.HasKind("job"):
 		return Decision{State: Kept, Reason: reasonJob}
-	case live == nil || isTerminating(live) && uidOf(live) == uidOf(c.after):
+	case live == nil:
 		return Decision{State: Removed}
+	case isTerminating(live) && uidOf(live) == uidOf(c.after):
+		return Decision{State: Removed, Reason: "it is still terminating"}
 	case holdsData(c.Ref):
 		return Decision{State: Kept, Reason: "it can hold data"}
 	case uidOf(live) != uidOf(c.after) || !hasSameContent(c.after, live):
 		return c.skipEdited()
-	case deletesClaims(live, "whenDeleted"):
-		return Decision{State: Kept, Reason: "removing it would delete its volume claims"}
-	case c.hasOperatorFinalizers(live):
-		return Decision{State: Kept, Reason: reasonFinalizers}
+	case c.wasCreated != nil && !*c.wasCreated:
+		return Decision{State: Failed, Reason: reasonForeign}
+	}
+	if reason := c.reasonNotToDelete(live); reason != "" {
+		return Keep(reason)
 	}
 	return Decision{Action: Remove, State: Removed}
 }
@@ -219,10 +245,11 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 		return Decision{Action: Update, State: Restored, Target: withLastApplied(live, c.before)}
 	case !isRolloutsObject || !hasSameContent(c.after, live):
 		return c.skipEdited()
-	case deletesClaims(live, "whenDeleted"):
-		return Decision{State: Failed, Reason: "recreating it would delete its volume claims"}
-	case c.hasOperatorFinalizers(live):
-		return Decision{State: Failed, Reason: reasonFinalizers}
+	case c.wasCreated != nil && !*c.wasCreated:
+		return Decision{State: Failed, Reason: reasonForeign}
+	}
+	if reason := c.reasonNotToDelete(live); reason != "" {
+		return Decision{State: Failed, Reason: reason}
 	}
 	return c.decideCreation(Recreate)
 }
@@ -263,13 +290,6 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 func holdsData(ref plan.Ref) bool {
 	return ref.HasKind("namespace", "persistentVolumeClaim", "persistentVolume", "customResourceDefinition") ||
 		strings.HasPrefix(strings.ToLower(ref.Kind), "volumesnapshot")
-}
-
-// hasOperatorFinalizers reports whether a live object is a custom resource with finalizers. Its operator may then
-// delete an external resource with the object, such as a database or a topic.
-func (c Change) hasOperatorFinalizers(live plan.Object) bool {
-	finalizers, _ := live.NestedObject("metadata")["finalizers"].([]any)
-	return !c.Ref.IsNativeKind() && len(finalizers) > 0
 }
 
 // deletesClaims reports whether a StatefulSet deletes its volume claims on an event, "whenDeleted" or "whenScaled".

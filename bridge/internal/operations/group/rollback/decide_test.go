@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 )
@@ -35,7 +36,7 @@ func newChange(before, after string, intent Intent) Change {
 	if after == unknown {
 		outcomes = nil
 	}
-	return Changes([]Entry{{Ref: ref, Before: []byte(before), Intent: intent}}, outcomes)[0]
+	return Changes([]Entry{{Ref: ref, Before: []byte(before), Intent: intent}}, outcomes, Period{})[0]
 }
 
 func TestDecide_ChoosesActionFromThreeVersions(t *testing.T) {
@@ -112,16 +113,14 @@ func TestDecide_ChoosesActionFromThreeVersions(t *testing.T) {
 	}
 }
 
-func TestReasonToKeep_FindsUsersAndOwnedClaims(t *testing.T) {
+func TestUses_MatchesKindAndName(t *testing.T) {
 	settings := decode([]byte(object("ConfigMap", "7", "", "")))
 	for other, want := range map[string]bool{
 		object("Deployment", "1", "", `"spec":{"volumes":[{"configMap":{"name":"web"}}]}`):                 true,
 		object("Deployment", "1", "", `"spec":{"volumes":[{"name":"web","secret":{"secretName":"web"}}]}`): false,
-		object("PersistentVolumeClaim", "1", `"ownerReferences":[{"uid":"7"}]`, ""):                        true,
-		object("PersistentVolumeClaim", "1", `"ownerReferences":[{"uid":"8"}]`, ""):                        false,
 	} {
-		if reason := ReasonToKeep(settings, []plan.Object{decode([]byte(other))}); (reason != "") != want {
-			t.Errorf("%s: got %q", other, reason)
+		if got := Uses(decode([]byte(other)), settings.Ref()); got != want {
+			t.Errorf("%s: got %t", other, got)
 		}
 	}
 }
@@ -129,5 +128,29 @@ func TestReasonToKeep_FindsUsersAndOwnedClaims(t *testing.T) {
 func TestCodec_RejectsOversizedValue(t *testing.T) {
 	if _, err := NewCodec().Encode(strings.Repeat("x", MaxDecodedBytes)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
+	}
+}
+
+func TestOmitObjects_KeepsSummary(t *testing.T) {
+	report := Report{State: Complete, Members: []MemberResult{{State: MemberRestored,
+		Objects: []ObjectResult{{State: Kept}, {State: Removed}}}}}
+	for range 2 {
+		report.OmitObjects(func(ObjectResult) bool { return true })
+		if got := report.Summary(); !strings.HasSuffix(got, ", 1 resource kept") || len(report.Members[0].Objects) > 0 {
+			t.Errorf("got %q for %+v", got, report)
+		}
+	}
+}
+
+func TestPredictBlockingPods_KeepsPodOfEarlierUpdate(t *testing.T) {
+	set := object("StatefulSet", "1", "", `"status":{"replicas":2,"updatedReplicas":1,"updateRevision":"b"}`)
+	c := newChange(set, unknown, Intent{})
+	c.period.Start = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
+	for day, want := range map[string]string{"2026-05-31": "it existed before the rollout", "2026-06-01": ""} {
+		pod := decode([]byte(`{"kind":"Pod","metadata":{"name":"web-0","ownerReferences":[{"uid":"1"}],` +
+			`"labels":{"controller-revision-hash":"a"},"creationTimestamp":"` + day + `T00:00:00Z"}}`))
+		if got := c.PredictBlockingPods(c.before, []plan.Object{pod}); len(got) != 1 || got[0].Objection != want {
+			t.Errorf("%s: got %+v", day, got)
+		}
 	}
 }

@@ -7,35 +7,22 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 )
 
-// This file has the decisions that depend on other objects in the namespace.
+// This file finds the workloads that use an object.
 
 // IsUsedByPods reports whether the object is of a kind that pods need in order to start.
 func (c Change) IsUsedByPods() bool { return c.Ref.HasKind("configMap", "secret", "serviceAccount") }
 
-// DependentKinds returns the kinds that must be listed in the object's namespace before the object is deleted.
-func (c Change) DependentKinds() []string {
-	switch {
-	case c.IsUsedByPods() && c.IsCreation():
+// UserKinds returns the kinds that must be searched with Uses before the object is removed.
+func (c Change) UserKinds() []string {
+	if c.IsUsedByPods() && c.IsCreation() {
 		return []string{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "pod"}
-	case c.Ref.HasKind("statefulSet") || !c.Ref.IsNativeKind():
-		return []string{"persistentVolumeClaim", "statefulSet"}
 	}
 	return nil
 }
 
-// ReasonToKeep returns why a live object must not be deleted, or "" if it may be. others are the objects of the kinds
-// that DependentKinds returned.
-func ReasonToKeep(live plan.Object, others []plan.Object) string {
-	for _, o := range others {
-		switch {
-		case isTerminating(o):
-		case isOwnedBy(o, live) && (holdsData(o.Ref()) || deletesClaims(o, "whenDeleted")):
-			return "deleting it would also delete " + o.Ref().String() + " and its data"
-		case canStartPods(o) && refersTo(o["spec"], "", live.Ref()):
-			return o.Ref().String() + " uses it"
-		}
-	}
-	return ""
+// Uses reports whether a workload needs a ConfigMap, a Secret or a ServiceAccount.
+func Uses(workload plan.Object, ref plan.Ref) bool {
+	return !isTerminating(workload) && canStartPods(workload) && refersTo(workload["spec"], "", ref)
 }
 
 // canStartPods reports whether a workload may still start pods or containers. It is false for an object that follows

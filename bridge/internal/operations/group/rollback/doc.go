@@ -2,8 +2,8 @@
 // pure: it has no clock, network or goroutine. Package group reads the objects and sends the operations.
 //
 // A decision compares three versions of an object: before the rollout ([Entry]), as the rollout left it ([Outcome]),
-// and live. Read snapshot.go, decide.go, compare.go, infer.go, operation.go, dependents.go, statefulset.go,
-// report.go and advice.go in that order.
+// and live. Read snapshot.go, decide.go, compare.go, infer.go, operation.go, origin.go, cascade.go, dependents.go,
+// statefulset.go, report.go and advice.go in that order.
 //
 // Invariants:
 //   - Only fields that the rollout changed are written, and only while they still have the rollout's values.
@@ -11,8 +11,8 @@
 //     that the rollout did not touch is not a newer change. Neither is a change of its replicas, unless the rollout
 //     only scaled the object.
 //   - Every update and every delete has the UID and the resourceVersion of the live object as preconditions.
-//   - An object is deleted only if the rollout created it, and never if its kind, its claims or its finalizers show
-//     that deleting it could delete data.
+//   - An object is kept unless the rollout is shown to have created it, and the effects of deleting it are known.
+//   - No delete propagates. Each dependent is checked, deleted and reported on its own ([Cascade]).
 //   - A Job is never created or deleted.
 //   - A decision depends only on its inputs, so a rollback can be repeated after a failure at any point.
 //   - An object whose state cannot be determined is reported as not restored.

@@ -2,6 +2,8 @@ package rollback
 
 import (
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 )
@@ -42,5 +44,19 @@ func isOwnedBy(o, owner plan.Object) bool {
 func hasCondition(o plan.Object, name string) bool {
 	return slices.ContainsFunc(o.NestedObject("status").ListField("conditions"), func(condition plan.Object) bool {
 		return condition.StringField("type") == name && condition.StringField("status") == "True"
+	})
+}
+
+// creationTime returns the zero time if an object has no valid timestamp, so that the object counts as old.
+func creationTime(o plan.Object) time.Time {
+	created, _ := time.Parse(time.RFC3339, o.NestedObject("metadata").StringField("creationTimestamp"))
+	return created
+}
+
+// hasKind is like plan.Ref.HasKind, but also accepts kinds for which Clouddriver has no fixed spelling.
+func hasKind(ref plan.Ref, kinds ...string) bool {
+	actual := plan.NormalizeKind(ref.Kind)
+	return slices.ContainsFunc(kinds, func(kind string) bool {
+		return strings.EqualFold(actual, plan.NormalizeKind(kind))
 	})
 }

@@ -79,12 +79,27 @@ func (d Decision) FollowUpTarget(written, current plan.Object) (plan.Object, boo
 	return target, !conflict && uidOf(written) == uidOf(current)
 }
 
-// DeleteOperation returns the operation that deletes a live object, unless the object changes first.
-func DeleteOperation(live plan.Object, wait bool) *linkv1.Operation {
-	ref := live.Ref()
+// Identity identifies one version of an object.
+type Identity struct {
+	Ref                  plan.Ref
+	UID, ResourceVersion string
+}
+
+// IdentityOf returns the identity of a live object.
+func IdentityOf(live plan.Object) Identity {
+	return Identity{Ref: live.Ref(), UID: uidOf(live), ResourceVersion: ResourceVersion(live)}
+}
+
+// IsAlive reports whether live, which may be nil, is the same object and is not being deleted.
+func (id Identity) IsAlive(live plan.Object) bool {
+	return uidOf(live) == id.UID && !isTerminating(live)
+}
+
+// DeleteOperation returns the operation that deletes the object, unless it changes first. Whatever it owns stays.
+func (id Identity) DeleteOperation(wait bool) *linkv1.Operation {
 	return &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
-		Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, GracePeriodSeconds: -1,
-		Wait: wait, Uid: uidOf(live), ResourceVersion: ResourceVersion(live),
+		Kind: id.Ref.Kind, Namespace: id.Ref.Namespace, Name: id.Ref.Name, IgnoreNotFound: true, GracePeriodSeconds: -1,
+		Cascade: "orphan", Wait: wait, Uid: id.UID, ResourceVersion: id.ResourceVersion,
 	}}}
 }
 

@@ -20,15 +20,12 @@ const (
 	Unchanged ObjectState = ""
 	Restored  ObjectState = "restored"
 	Removed   ObjectState = "removed"
-	// Kept means that a rollback leaves the object by design, for example because it holds data.
+	// Kept means that a rollback leaves the object, because deleting it is not shown to be safe.
 	Kept ObjectState = "kept"
 	// Skipped means that the object has a newer change, or that an object that was not rolled back may need it.
 	Skipped ObjectState = "skipped"
 	Failed  ObjectState = "failed"
 )
-
-// IsProblem reports whether the object makes a rollback incomplete.
-func (s ObjectState) IsProblem() bool { return s == Skipped || s == Failed }
 
 // MemberState is the result of a rollback for one member.
 type MemberState string
@@ -58,8 +55,17 @@ type ObjectResult struct {
 	Ref    plan.Ref    `json:"ref"`
 	State  ObjectState `json:"state"`
 	Reason string      `json:"reason,omitempty"`
+	// IsDependent is true if a controller created the object for an object of the rollout.
+	IsDependent bool `json:"dependent,omitempty"`
+	// IsUnverified is true if the object is kept because a check could not run. A retry may remove the object.
+	IsUnverified bool `json:"unverified,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
 	IsFromEarlierRun bool `json:"-"`
+}
+
+// IsProblem reports whether the object makes a rollback incomplete.
+func (o ObjectResult) IsProblem() bool {
+	return o.State == Skipped || o.State == Failed || o.IsUnverified
 }
 
 // MemberResult is what a rollback did in one member.
@@ -69,6 +75,8 @@ type MemberResult struct {
 	// Reason is why the member is unhealthy, or why the rollback could not continue in the member.
 	Reason  string         `json:"reason,omitempty"`
 	Objects []ObjectResult `json:"objects,omitempty"`
+	// OmittedKeptCount is the number of kept objects that Report.OmitObjects has removed from Objects.
+	OmittedKeptCount int `json:"omittedKept,omitempty"`
 	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
 	// previous state is the change of an earlier failed rollout.
 	HasEarlierFailure bool `json:"earlierFailure,omitempty"`
@@ -178,13 +186,50 @@ func (r *Report) Summary() string {
 	if n := r.CountMembers(MemberUnhealthy); n > 0 {
 		summary += fmt.Sprintf(", %d not healthy", n)
 	}
+	switch n := r.countKept(); {
+	case n == 1:
+		summary += ", 1 resource kept"
+	case n > 1:
+		summary += fmt.Sprintf(", %d resources kept", n)
+	}
 	return summary
 }
 
+func (r *Report) countKept() (n int) {
+	for _, m := range r.Members {
+		n += m.countKept()
+	}
+	return n
+}
+
+func (m MemberResult) countKept() int {
+	n := m.OmittedKeptCount
+	for _, o := range m.Objects {
+		if o.State == Kept {
+			n++
+		}
+	}
+	return n
+}
+
+// OmitObjects shortens the report by the objects that match, without changing its summary. It replaces the members'
+// lists of objects instead of modifying them.
+func (r *Report) OmitObjects(matches func(ObjectResult) bool) {
+	for i := range r.Members {
+		m := &r.Members[i]
+		kept := m.countKept()
+		m.Objects = slices.DeleteFunc(slices.Clone(m.Objects), matches)
+		m.OmittedKeptCount += kept - m.countKept()
+		if m.State == MemberNotRestored && m.Reason == "" && !slices.ContainsFunc(m.Objects, ObjectResult.IsProblem) {
+			m.Reason = "not every resource was restored"
+		}
+	}
+}
+
 // Message returns the summary, followed by one line for each different result. Members with the same result share a
-// line, and the problems come first.
+// line, and the problems and the kept objects come first.
 func (r *Report) Message() string {
-	var problems, others []rollout.Member
+	var problems, kept, others []rollout.Member
 	add := func(list *[]rollout.Member, member, text string) {
 		*list = append(*list, rollout.Member{Name: member, Problem: rollout.Problem{Reason: text, Summary: text}})
 	}
@@ -204,28 +249,34 @@ func (r *Report) Message() string {
 		}
 		for _, o := range m.Objects {
 			switch {
-			case o.State.IsProblem():
+			case o.IsUnverified:
+				add(&problems, m.Name, fmt.Sprintf("kept %s (%s)", o.Ref, o.Reason))
+			case o.State == Kept:
+				add(&kept, m.Name, fmt.Sprintf("kept %s (%s)", o.Ref, o.Reason))
+			case o.IsProblem():
 				add(&problems, m.Name, fmt.Sprintf("did not roll back %s (%s)", o.Ref, o.Reason))
-			case o.Reason != "":
+			case o.Reason != "" && !o.IsDependent:
 				add(&others, m.Name, fmt.Sprintf("%s %s (%s)", o.State, o.Ref, o.Reason))
 			}
 		}
 	}
-	return r.Summary() + rollout.FormatList(append(rollout.SummarizeReasons(problems),
-		rollout.SummarizeReasons(others)...))
+	return r.Summary() + rollout.FormatList(slices.Concat(rollout.SummarizeReasons(problems),
+		rollout.SummarizeReasons(kept), rollout.SummarizeReasons(others)))
 }
 
-// plainObjects names the objects that are in a state and have no reason. It counts pods instead of naming them, because
-// their names differ between members.
+// plainObjects names the objects that are in a state and have no reason. It counts pods and dependents instead of
+// naming them, because their names differ between members.
 func (m MemberResult) plainObjects(state ObjectState) string {
 	const maxNames = 5
 	var names []string
-	pods := 0
+	count, noun := 0, "pod"
 	for _, o := range m.Objects {
 		switch {
+		case o.State == state && o.IsDependent:
+			count, noun = count+1, "dependent"
 		case o.State != state || o.Reason != "":
 		case o.Ref.HasKind("pod") && state == Restored:
-			pods++
+			count++
 		default:
 			names = append(names, o.Ref.String())
 		}
@@ -234,10 +285,10 @@ func (m MemberResult) plainObjects(state ObjectState) string {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
 	}
 	switch {
-	case pods == 1:
-		names = append(names, "1 pod")
-	case pods > 1:
-		names = append(names, fmt.Sprintf("%d pods", pods))
+	case count == 1:
+		names = append(names, "1 "+noun)
+	case count > 1:
+		names = append(names, fmt.Sprintf("%d %ss", count, noun))
 	}
 	return strings.Join(names, ", ")
 }

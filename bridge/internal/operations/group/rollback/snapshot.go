@@ -37,6 +37,14 @@ type Entry struct {
 	// IsUncertain is true if the rollout may have changed the object before it was read.
 	IsUncertain bool   `json:"uncertain,omitempty"`
 	Intent      Intent `json:"intent"`
+	// Adoptable is set for a workload that the rollout creates. It is nil if the lists failed, and in states of 0.3.0.
+	Adoptable *Adoptable `json:"adoptable,omitempty"`
+}
+
+// Adoptable lists the objects that matched a workload's selector before the workload was created. Timestamps cannot
+// replace this list, because they have whole seconds and a controller creates its first pods within a second.
+type Adoptable struct {
+	UIDs []string `json:"uids,omitempty"`
 }
 
 // Intent describes what the rollout's steps do to an object.
@@ -93,6 +101,8 @@ type Outcome struct {
 	IsUnchanged bool `json:"unchanged,omitempty"`
 	// After is the object as the rollout left it. It is empty if the rollout deleted the object.
 	After json.RawMessage `json:"after,omitempty"`
+	// WasCreated is whether the API server created the object for the rollout's request. It is nil if that is unknown.
+	WasCreated *bool `json:"created,omitempty"`
 }
 
 // Codec compresses stored values. It is safe for concurrent use.

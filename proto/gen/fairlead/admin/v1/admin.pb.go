@@ -11618,7 +11618,7 @@ type Rollback_Resource struct {
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// One of restored, removed, kept (it holds data, is in use, or is a Job), skipped (it has a newer change, or a
+	// One of restored, removed, kept (deleting it is not shown to be safe), skipped (it has a newer change, or a
 	// resource that was not rolled back may need it), failed.
 	State  string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
