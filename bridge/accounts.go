@@ -41,6 +41,8 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		ClustersTable:     b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
 		IsPluginActive:    b.pluginCallTracker.IsPluginConnected,
 		FindGroup:         group.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
+		GroupNames:        b.groupNames,
+		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
 		PolicyFor:         b.policies.ForAccount,
 		Metrics:           b.metricsRegistry,
 	})

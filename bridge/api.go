@@ -39,6 +39,7 @@ type adminHandlers struct {
 	*viewsapi.ApplicationsHandler
 	*accountsapi.AccountsHandler
 	*accountsapi.CachingHandler
+	*accountsapi.ReplacementHandler
 	*agentsapi.AgentsHandler
 	*dynamicapi.DynamicAccountsHandler
 	*armory.API
@@ -103,6 +104,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		ActiveFreeze:        freezeAPI.ActiveFreeze,
 		Log:                 b.log,
 	}
+	replacements := &accountsapi.ReplacementHandler{Registry: b.accountRegistry}
 	handlers := adminHandlers{
 		ProblemsHandler: &groupapi.ProblemsHandler{Groups: b.groups, Breaker: b.circuitBreaker, History: b.store},
 		Auditor:         audit,
@@ -110,6 +112,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		ActivityHandler: &statusapi.ActivityHandler{OperationCounts: b.store.CountOperationsPerMinute,
 			CommitLatencies: b.agentMetrics.CommitLatencies},
 		ApplicationsHandler: b.newViewsAPI(),
+		ReplacementHandler:  replacements,
 		AccountsHandler:     accountsAPI,
 		CachingHandler: &accountsapi.CachingHandler{
 			Registry:          b.accountRegistry,
@@ -124,9 +127,10 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		WavesHandler: &migrationapi.WavesHandler{Service: b.newMigrationService(),
 			ValidateAccountCount: dynamicAPI.ValidateAccountCount},
 		IdentitiesHandler: &identityapi.IdentitiesHandler{
-			Tokens: b.trustManager.Tokens(),
-			Trust:  b.trustManager,
-			Log:    b.log,
+			Tokens:    b.trustManager.Tokens(),
+			Trust:     b.trustManager,
+			CheckJoin: replacements.CheckJoin,
+			Log:       b.log,
 		},
 		OperationsHandler: &operationsapi.OperationsHandler{
 			History:     b.store,

@@ -24,6 +24,7 @@ var mutatingCalls = map[string]struct {
 	"ReleaseAccount":    {`{"name":"gone"}`, "account.release", "gone", `account "gone" not found`},
 	"PauseAccount":      {`{"name":"gone"}`, "account.pause", "gone", `account "gone" not found`},
 	"ResumeAccount":     {`{"name":"gone"}`, "account.resume", "gone", "not_found"},
+	"AllowReplacement":  {`{"name":"gone"}`, "account.approve", "gone", "no built-in account"},
 	"ResyncAccount":     {`{"name":"gone","kind":"pod"}`, "account.resync", "gone", `account "gone" not found`},
 	"CreateToken":       {`{"accounts":["a-*","b"],"description":"for a"}`, "token.create", "a-*,b", "ok"},
 	"RevokeToken":       {`{"id":"000000000000"}`, "token.revoke", "000000000000", "token not found"},

@@ -21,6 +21,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		Groups:        b.groups,
 		HealthChecker: b.groups,
 		Scanner:       b.accountScanner,
+		BuiltIn:       b.accountRegistry.BuiltIn(),
 		CallTracker:   b.pluginCallTracker,
 		Status:        b.statusMonitor.PluginStatus,
 		Metrics:       b.metricsRegistry,

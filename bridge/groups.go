@@ -6,6 +6,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -14,6 +15,7 @@ func (b *Bridge) buildGroups() {
 	b.circuitBreaker = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
 	b.groupRegistry = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.accountRegistry.NotifyChanged,
 		b.log)
+	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
 	b.groupSyncs = group.NewBackgroundSyncs(b.groups)
 }
@@ -51,6 +53,9 @@ func (b *Bridge) newGroups() *group.Groups {
 		HealthPolicy: b.policies.Health,
 		MaxOperations: func(account string) uint32 {
 			return b.policies.ForAccount(account).Settings.GetOperationsAtOnce()
+		},
+		IsBuiltInName: func(name string) bool {
+			return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})
 		},
 		BridgeName: b.cfg.Name,
 		Metrics:    b.metricsRegistry,

@@ -259,7 +259,7 @@ func TestScan_SyncsCopiedAndMigratedAccounts(t *testing.T) {
 	}
 	if got := strings.Join(d.QueryStrings(t,
 		`SELECT CONCAT(name, ' ', source, ' ', origin) FROM fairlead_dynamic ORDER BY name`),
-		", "); got != "other armory , take-copied armory stored:1, take-moved migration stored:1" {
+		", "); got != "other copy , take-copied copy stored:1, take-moved migration stored:1" {
 		t.Error(got)
 	}
 	for _, name := range []string{"take-copied", "take-moved"} {

@@ -121,6 +121,9 @@ func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, err
 			err = b.groupRegistry.Refresh(ctx) // Load the groups before the account list counts as complete.
 		}
 		if err == nil {
+			err = b.accountRegistry.BuiltIn().Load(ctx)
+		}
+		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())
 			return authority, nil
 		}

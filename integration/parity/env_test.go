@@ -89,6 +89,7 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = s.db.Close() })
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.checkAccountsLoaded))
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.allowHandover))
 	return s
 }
 

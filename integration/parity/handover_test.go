@@ -202,3 +202,20 @@ func (s *suite) applicationUpdatedAt(ctx context.Context, account, app string) (
 	}
 	return updatedAt, err
 }
+
+// allowHandover lets the agent replace the handover account. It returns an error until Clouddriver has switched.
+func (s *suite) allowHandover(ctx context.Context) error {
+	admin, err := s.Bridges[0].AdminClient()
+	if err != nil {
+		return err
+	}
+	request := connect.NewRequest(&adminv1.AllowReplacementRequest{Name: handoverAccount})
+	if _, err := admin.AllowReplacement(ctx, request); err != nil {
+		return err
+	}
+	var account struct{ CacheThreads int }
+	if err := s.REST().Get(ctx, "/credentials/"+handoverAccount, &account); err != nil || account.CacheThreads == 0 {
+		return err
+	}
+	return fmt.Errorf("the built-in provider still serves account %s", handoverAccount)
+}

@@ -154,7 +154,7 @@ func (b *Bridge) applyAccountDecision(v *linkv1.AccountVerdict) {
 	if acc == nil {
 		return // the agent withdrew the account after the Declare
 	}
-	if acc.hasDecision && acc.accepted == v.GetAccepted() {
+	if acc.hasDecision && acc.accepted == v.GetAccepted() && acc.lastDecision.GetReason() == v.GetReason() {
 		if acc.accepted && !(proto.Equal(acc.lastDecision.GetCache(), v.GetCache()) &&
 			proto.Equal(acc.lastDecision.GetSettings(), v.GetSettings())) {
 			acc.lastDecision = v // The account is still accepted, but its cache policy or settings changed.

@@ -24,11 +24,7 @@ const armoryPollInterval = 5 * time.Second
 // pauseIfServedByArmory pauses a new account if the Armory Scale Agent still serves it.
 func (r *Registry) pauseIfServedByArmory(ctx context.Context, d *linkv1.Account) error {
 	name := d.GetName()
-	if r.isPluginActive() {
-		return nil // The Armory Scale Agent is disabled.
-	}
-	served, err := r.opts.Store.AccountsServedByArmory(ctx, []string{name})
-	if err != nil || !served[name] {
+	if served, err := r.isServedByArmory(ctx, name); err != nil || !served {
 		return err
 	}
 	isWaiting, err := r.opts.Store.PauseForArmory(ctx, name)

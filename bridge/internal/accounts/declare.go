@@ -125,17 +125,8 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	if reason := r.checkLimits(next.owner, existing == nil, next.declarationBytes-previousBytes); reason != "" {
 		return reason, nil
 	}
-	if existing == nil {
-		if reason, err := r.CheckGroupNameConflict(ctx, name); reason != "" || err != nil {
-			return reason, err
-		}
-		others, err := r.opts.Store.ConflictingCachedNames(ctx, r.opts.ApplicationsTable, r.opts.ClustersTable, name)
-		if err != nil {
-			return "", err
-		}
-		if len(others) > 0 {
-			return caseConflictReason(name, others[0]), nil
-		}
+	if reason, err := r.admitName(ctx, d, existing); reason != "" || err != nil {
+		return reason, err
 	}
 	if existing == nil {
 		if err := r.pauseIfServedByArmory(ctx, d); err != nil {
@@ -173,6 +164,26 @@ func (r *Registry) storeDeclaration(ctx context.Context, agent *linkv1.Agent, id
 	}
 	r.putEntry(name, next)
 	return "", nil
+}
+
+// admitName returns the reason to reject a declaration because a group or a built-in account has its name, and ""
+// otherwise. existing is nil for a new account.
+func (r *Registry) admitName(ctx context.Context, d *linkv1.Account, existing *accountEntry) (string, error) {
+	if existing != nil {
+		return r.builtIn.Admit(ctx, d, existing.Declaration)
+	}
+	name := d.GetName()
+	if reason, err := r.CheckGroupNameConflict(ctx, name); reason != "" || err != nil {
+		return reason, err
+	}
+	others, err := r.opts.Store.ConflictingCachedNames(ctx, r.opts.ApplicationsTable, r.opts.ClustersTable, name)
+	if err != nil {
+		return "", err
+	}
+	if len(others) > 0 {
+		return caseConflictReason(name, others[0]), nil
+	}
+	return r.builtIn.Admit(ctx, d, nil)
 }
 
 // CheckGroupNameConflict returns the reason to reject a new account if a group already has its name, and "" otherwise.
@@ -262,9 +273,13 @@ func (r *Registry) SetFacts(ctx context.Context, facts *linkv1.Facts) error {
 
 // Remove drops an account from the list immediately, and then deletes its rows from Clouddriver's tables. An agent that
 // still declares the account adds it again in its next session. Remove returns the number of deleted rows and whether
-// the account existed.
+// the account, or an approval to replace a built-in account with it, existed.
 func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found bool, err error) {
-	if found, err = r.opts.Store.MarkAccountRemoving(ctx, name); err != nil || !found {
+	if found, err = r.opts.Store.MarkAccountRemoving(ctx, name); err != nil {
+		return 0, found, err
+	}
+	if !found {
+		found, err = r.builtIn.DeleteClaim(ctx, name)
 		return 0, found, err
 	}
 	r.notifyRemovalListener(name)
@@ -277,6 +292,9 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 		delete(r.removalsInProgress, name)
 		r.mu.Unlock()
 	}()
+	if _, err := r.builtIn.DeleteClaim(ctx, name); err != nil {
+		return 0, true, err
+	}
 	if deleted, err = r.opts.Cache.RemoveAccount(ctx, name); err != nil {
 		return deleted, true, err
 	}

@@ -37,9 +37,11 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 		now = database
 	}
 	return forEach(ctx, r.expiredAccounts(now), func(ctx context.Context, name string) error {
-		r.opts.Log.Warn("removing account: disconnected for longer than accounts.removeAfter",
-			"account", name, "after", r.opts.DisconnectedRetention.String())
-		_, _, err := r.Remove(ctx, name)
+		keptReason, err := r.RemoveUnlessShared(ctx, name)
+		if keptReason == "" && err == nil {
+			r.opts.Log.Warn("removed account: disconnected for longer than accounts.removeAfter",
+				"account", name, "after", r.opts.DisconnectedRetention.String())
+		}
 		return err
 	})
 }

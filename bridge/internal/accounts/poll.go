@@ -28,6 +28,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	runPeriodically := r.opts.Directory.Poll
 	group.Go(func() error { return runPeriodically(ctx, pollInterval, "accounts", r.poll) })
+	group.Go(func() error { return runPeriodically(ctx, pollInterval, "built-in accounts", r.removeContested) })
 	group.Go(func() error { return runPeriodically(ctx, removalCheckInterval, "removals", r.resumeRemovals) })
 	group.Go(func() error { return runPeriodically(ctx, pollInterval, "removals", r.purgeTombstones) })
 	group.Go(func() error { return runPeriodically(ctx, expiryInterval, "grace", r.removeExpired) })

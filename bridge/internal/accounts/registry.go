@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -96,6 +97,11 @@ type Options struct {
 	// FindGroup returns the name of the group that matches name case-insensitively, or "" if there is none. It may be
 	// nil.
 	FindGroup func(ctx context.Context, name string) (string, error)
+	// GroupNames returns the names of all groups.
+	GroupNames func() []string
+	// Reconsider is called when accounts that were rejected because of a built-in account may have become acceptable.
+	// It may be nil.
+	Reconsider func()
 	// PolicyFor returns the configured policy for an account. It may be nil.
 	PolicyFor func(account string) Policy
 	// Metrics registers the registry's metrics. It may be nil.
@@ -105,7 +111,8 @@ type Options struct {
 
 // Registry holds all accounts. It is safe for concurrent use.
 type Registry struct {
-	opts Options
+	opts    Options
+	builtIn *builtin.Index
 	// overLimitCounter counts the declarations that were rejected because of Limits.
 	overLimitCounter *prometheus.CounterVec
 	// pollMu serializes polls, because an older result could otherwise overwrite a newer one.
@@ -162,7 +169,7 @@ type accountEntry struct {
 
 // New returns an empty registry. Run loads the accounts.
 func New(opts Options) *Registry {
-	return &Registry{
+	r := &Registry{
 		opts:               opts,
 		overLimitCounter:   newOverLimitCounter(opts.Metrics),
 		usageByOwner:       map[string]quotaUsage{},
@@ -175,6 +182,18 @@ func New(opts Options) *Registry {
 		waitingForArmory:   map[string]time.Time{},
 		clusterConflicts:   map[clusterConflictKey]*linkv1.Account{},
 	}
+	index := builtin.Options{Store: opts.Store, GroupNames: opts.GroupNames, IsServedByArmory: r.isServedByArmory,
+		OnChange: func(reconsider bool) {
+			r.NotifyChanged()
+			if reconsider && opts.Reconsider != nil {
+				opts.Reconsider()
+			}
+		}}
+	if !opts.Polling {
+		index.ApplicationsTable = opts.ApplicationsTable
+	}
+	r.builtIn = builtin.New(index)
+	return r
 }
 
 // SetRemovalListener registers f to be called before an account is removed, so that no session declares the account

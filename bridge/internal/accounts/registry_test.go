@@ -439,7 +439,7 @@ func testCaseConflictWithClouddriver(t *testing.T, d *storetest.DB) {
 	if reasons := declare(t, r, prefixScope{""}, "stock"); !strings.Contains(reasons[0], `from account "Stock"`) {
 		t.Errorf("stock: %q", reasons)
 	}
-	if reasons := declare(t, r, prefixScope{""}, "Stock"); reasons[0] != "" {
+	if reasons := declare(t, r, prefixScope{""}, "Stock"); !strings.Contains(reasons[0], "built-in account") {
 		t.Errorf("Stock: %q", reasons)
 	}
 }

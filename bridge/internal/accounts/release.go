@@ -32,6 +32,9 @@ func (r *Registry) Release(ctx context.Context, name string) (deleted int, found
 	if err != nil || len(known) == 0 { // The account is unknown or already released. Any cached rows are Clouddriver's.
 		return 0, r.IsReleased(name), err
 	}
+	if err := r.builtIn.RetainClaim(ctx, name); err != nil {
+		return 0, true, err
+	}
 	if err := r.opts.Store.ReleaseAccount(ctx, name); err != nil {
 		return 0, true, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/dynamicapi"
@@ -113,7 +114,7 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 		result.Code, result.Reason = dynamicapi.CodeInvalid, original.Problem.Error()
 		return result
 	}
-	source := "armory"
+	source := builtin.SourceCopy
 	if original.HasExternalCredentials {
 		source, origin = scan.SourceArmoryCopy, original.Origin
 	}

@@ -54,7 +54,7 @@ func (o completionProvider) registerCompletions(c *cobra.Command) {
 
 func (o completionProvider) argumentCompleter(path string) completer {
 	switch path {
-	case "account show", "account pause", "account release", "account resync":
+	case "account show", "account pause", "account release", "account resync", "account allow-replacement":
 		return positionalCompleter(o.completeAccounts)
 	case "account list", "account remove", "account evict", "account resume", "freeze", "uninstall":
 		return variadicCompleter(o.completeAccounts)

@@ -52,6 +52,7 @@ func verbLabel(verb string) string {
 var auditActionLabels = map[string]string{
 	"account.diff":         "Diff manifests with",
 	"account.execute":      "Run kubectl on",
+	"account.approve":      "Allow replacement",
 	"account.freeze":       "Freeze",
 	"account.pause":        "Pause account",
 	"account.release":      "Release account",

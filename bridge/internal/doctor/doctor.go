@@ -79,6 +79,8 @@ type Target struct {
 	CanRollBackCA bool
 	// Groups is the status of the groups and their rollouts. It is nil if no groups are defined.
 	Groups *GroupsStatus
+	// Replacements lists the names that built-in accounts also use.
+	Replacements *ReplacementsStatus
 	// Certificates are the certificates that agents depend on.
 	Certificates []Certificate
 	// Profiles are Clouddriver's configuration files.
@@ -207,7 +209,7 @@ func CheckNames() (names []string) {
 
 func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
-		cacheProbeChecks(), groupChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
+		cacheProbeChecks(), groupChecks(), replacementChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/cacheprobe"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -66,6 +67,8 @@ type Options struct {
 	CacheProber *cacheprobe.Prober
 	// Scanner imports the accounts that are defined in Clouddriver, so that agents serve them.
 	Scanner AccountScanner
+	// BuiltIn decides which accounts may replace Clouddriver's own. If it is nil, none may.
+	BuiltIn *builtin.Index
 	// CallTracker tracks the plugin's calls to the server. If it is nil, the server creates its own tracker.
 	CallTracker *CallTracker
 	Status      func() Status

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -146,6 +147,9 @@ func (s *Server) accountSelection() *clouddriverv1.Capture {
 	if !ok {
 		return nil
 	}
+	if s.opts.BuiltIn != nil {
+		c.InterceptedAccounts = append(c.InterceptedAccounts, s.opts.BuiltIn.ReplacingGroups()...)
+	}
 	return &clouddriverv1.Capture{
 		Stored:     c.StoredPatterns,
 		Configured: c.ConfiguredPatterns,
@@ -164,6 +168,8 @@ func (s *Server) appendAccounts(list *clouddriverv1.WatchAccountsResponse, accou
 			list.Complete = false
 			continue
 		}
+		m.Tentative = s.opts.BuiltIn == nil ||
+			s.opts.BuiltIn.IsTentative(store.ClaimKey{Name: m.GetName(), IsGroup: a.IsGroup})
 		list.Accounts = append(list.Accounts, m)
 	}
 }

@@ -50,7 +50,7 @@ func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*l
 			retained, verdicts = append(retained, name), append(verdicts, verdict)
 			continue
 		}
-		if _, _, err := registry.Remove(ctx, name); err != nil {
+		if verdict.Reason, err = registry.RemoveUnlessShared(ctx, name); err != nil {
 			retryErr = err
 			break
 		}
@@ -77,7 +77,7 @@ func (a *actionRunner) removeAccountsWithoutAgent(ctx context.Context, names []s
 	for _, name := range names {
 		remaining, err := cfg.Directory.QuerySessions(ctx, name)
 		if err == nil && len(remaining) == 0 {
-			_, _, err = cfg.Accounts.Remove(ctx, name)
+			_, err = cfg.Accounts.RemoveUnlessShared(ctx, name)
 		}
 		if err != nil && ctx.Err() == nil {
 			a.session.log.Warn("failed to remove an account that its agents no longer declare; run `fairlead account remove NAME --yes` to remove it", "account", name, "error", err.Error())

@@ -125,6 +125,9 @@ func (s *Store) DeleteGroup(ctx context.Context, name, previous string) error {
 		}
 		_, err := tx.ExecContext(ctx, `DELETE FROM fairlead_group WHERE name = ?`, name)
 		if err == nil {
+			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_claim WHERE name = ? AND is_group`, name)
+		}
+		if err == nil {
 			_, err = tx.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE grp = ?`, name)
 		}
 		if err == nil {

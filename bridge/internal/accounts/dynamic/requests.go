@@ -17,7 +17,8 @@ import (
 var (
 	ErrNotFound = errors.New("dynamic account not found")
 	ErrExists   = errors.New("the account already exists")
-	// ErrNameInUse means that a group has the name, or that another account's name differs only in case.
+	// ErrNameInUse means that a group or a built-in account has the name, or that another account's name differs only
+	// in case.
 	ErrNameInUse = errors.New("the name is already in use")
 	// ErrStaticAccount means that an agent configuration already defines an account with the name.
 	ErrStaticAccount = errors.New("the account is already defined in an agent configuration")
@@ -54,6 +55,9 @@ func (s *Service) Add(ctx context.Context, req ChangeRequest, d Definition, acti
 	} else if reason != "" {
 		// The %.0w verb wraps ErrNameInUse without printing its message.
 		return store.DynamicAccount{}, fmt.Errorf("%s%.0w", reason, ErrNameInUse)
+	}
+	if err := s.checkBuiltInName(ctx, req, d, nil); err != nil {
+		return store.DynamicAccount{}, err
 	}
 	if d.KeepKubeconfig {
 		return store.DynamicAccount{}, fmt.Errorf("account %q: %w", d.Name, ErrDanglingReference)
@@ -125,6 +129,9 @@ func (s *Service) CreateOrUpdate(ctx context.Context, req ChangeRequest, d Defin
 		}
 	}
 	row, err = s.updateWithRetry(ctx, req, d.Name, s.replaceEvent(), func(row *store.DynamicAccount) ([]byte, error) {
+		if err := s.checkBuiltInName(ctx, req, d, row); err != nil {
+			return nil, err
+		}
 		return s.applyDefinition(row, req, d)
 	})
 	return row, false, err

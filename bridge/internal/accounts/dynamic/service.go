@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -38,6 +39,8 @@ type Registry interface {
 	Changed() <-chan struct{}
 	// CheckGroupNameConflict returns the reason to reject a new account if a group already has its name.
 	CheckGroupNameConflict(ctx context.Context, name string) (reason string, err error)
+	// BuiltIn returns the index of Clouddriver's built-in accounts.
+	BuiltIn() *builtin.Index
 	// IsReleased reports whether an account was handed back to Clouddriver's built-in provider.
 	IsReleased(name string) bool
 	// NotifyChanged signals that the set of accounts visible to Clouddriver has changed.

@@ -24,7 +24,7 @@ func (s *Service) clouddriverEntries(ctx context.Context) ([]AccountEntry, error
 			Origin: a.Origin}
 		if a.Problem != nil {
 			e.Problem, e.Fix = a.Problem.Error(),
-				"fix the account in Clouddriver, or define it in an agent configuration, which takes precedence"
+				`fix the account in Clouddriver, or run "fairlead account allow-replacement" and define it in an agent configuration`
 		}
 		entries = append(entries, e)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -19,7 +20,7 @@ import (
 
 // sourceMigration is the source of dynamic accounts that were migrated from the Armory Scale Agent. Accounts from
 // Clouddriver have scan.SourceAdoption.
-const sourceMigration = "migration"
+const sourceMigration = builtin.SourceMigration
 
 // isCreatedByWave reports whether a wave created the dynamic account.
 func isCreatedByWave(row store.DynamicAccount) bool {

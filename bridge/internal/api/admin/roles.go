@@ -71,6 +71,11 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		return account("account.pause", m.GetName())
 	case *adminv1.ResumeAccountRequest:
 		return account("account.resume", m.GetName())
+	case *adminv1.AllowReplacementRequest:
+		p := m.GetPermissions()
+		return &AccessDecision{Action: "account.approve", Target: m.GetName(), Allowed: caller.IsOperator(),
+			RequiredPermission: OperatorRequiredMessage, Detail: fmt.Sprintf("read=%q write=%q unrestricted=%t",
+				p.GetRead(), p.GetWrite(), p != nil && len(p.GetRead())+len(p.GetWrite()) == 0)}
 	case *adminv1.ResyncAccountRequest:
 		c := account("account.resync", m.GetName())
 		c.Detail = m.GetKind()

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
@@ -301,7 +302,7 @@ func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 		Definition: row.Definition,
 		Revision:   row.Revision,
 		Failures:   uint32(row.FailureCount),
-		Source:     row.Source,
+		Source:     publicSource(row.Source),
 		Created:    respond.TimestampFromMillis(row.CreatedAt),
 		Since:      respond.TimestampFromMillis(row.StateChangedAt),
 	}
@@ -453,4 +454,13 @@ func (d *DynamicAccountsHandler) ChangeDynamicAccounts(ctx context.Context,
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.ChangeDynamicAccountsResponse{Results: results}), nil
+}
+
+// publicSource returns a source as the API reports it. The API does not distinguish copies from the other accounts of
+// the Armory-compatible API.
+func publicSource(source string) string {
+	if source == builtin.SourceCopy {
+		return "armory"
+	}
+	return source
 }

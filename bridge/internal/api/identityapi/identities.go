@@ -41,7 +41,9 @@ type TrustManager interface {
 type IdentitiesHandler struct {
 	Tokens *identity.TokenManager
 	Trust  TrustManager
-	Log    *slog.Logger
+	// CheckJoin validates a token request that has declared permissions.
+	CheckJoin func(context.Context, *adminv1.CreateTokenRequest) error
+	Log       *slog.Logger
 }
 
 // CreateToken creates an enrollment token or a user token.
@@ -61,6 +63,11 @@ func (i *IdentitiesHandler) CreateToken(ctx context.Context,
 	}
 	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if m.GetDeclaredPermissions() != nil {
+		if err := i.CheckJoin(ctx, m); err != nil {
+			return nil, err
+		}
 	}
 	id, text, err := i.Tokens.CreateFromSpec(ctx, spec)
 	if err != nil {

@@ -61,6 +61,8 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 		})
 	}
 	s.addAccounts(ctx, target)
+	replacements, known, err := s.Registry.BuiltIn().Replacements(ctx, s.Registry.Declaration)
+	target.Replacements = &doctor.ReplacementsStatus{List: replacements, IsKnown: known, Err: err}
 	target.PollProblems = s.Polls.Problems()
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
 		description := "the bridge"

@@ -32,7 +32,7 @@ agents.`,
 	}
 	accounts.AddCommand(dynamicCommands(o)...)
 	accounts.AddCommand(listAccountsCommand(o), showCommand(o), removeAccountCommand(o), evictCommand(o),
-		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o))
+		pauseCommand(o), releaseCommand(o), resumeCommand(o), resyncCommand(o), allowReplacementCommand(o))
 	return accounts
 }
 

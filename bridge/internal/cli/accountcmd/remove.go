@@ -31,7 +31,8 @@ func removeAccountCommand(o *cmdutil.Options) *cobra.Command {
 
 For a dynamic account, this also deletes the stored definition and kubeconfig. If an account is
 declared in an agent configuration, delete it from that configuration first. Otherwise, the agent
-adds the account again.
+adds the account again. If the account replaces a built-in account, pipelines use the built-in
+account again.
 
 ACCOUNT is a name or a pattern, in which * matches any characters. For safety, patterns skip
 connected accounts and dynamic accounts by default. With --include-dynamic, patterns also match

@@ -130,8 +130,8 @@ func findConflict(ctx context.Context, client adminv1connect.AdminServiceClient,
 	}
 	for _, group := range groups.Msg.GetGroups() {
 		if accountname.Conflict(group.GetName(), name) {
-			return fmt.Sprintf("group %q already exists. An account with the same name disables the group and "+
-				"receives its deployments; choose another name", group.GetName()), nil
+			return fmt.Sprintf("group %q already exists. The bridge rejects an account with the same name; "+
+				"choose another name", group.GetName()), nil
 		}
 	}
 	return "", nil
@@ -145,9 +145,10 @@ func (p *Plan) repository() string { return p.Registry + "/" + release.AgentImag
 // Enroll creates the enrollment token and renders the output.
 func (p *Plan) Enroll(ctx context.Context, client adminv1connect.AdminServiceClient) (*Installation, error) {
 	created, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
-		Accounts:    []string{p.Account},
-		TtlSeconds:  uint64(p.TokenTTL / time.Second),
-		Description: truncate.Bytes("agent join "+p.Account, limits.AccountNameBytes),
+		Accounts:            []string{p.Account},
+		TtlSeconds:          uint64(p.TokenTTL / time.Second),
+		Description:         truncate.Bytes("agent join "+p.Account, limits.AccountNameBytes),
+		DeclaredPermissions: &adminv1.AccountPermissions{Read: p.ReadRoles, Write: p.WriteRoles},
 	}))
 	if err != nil {
 		return nil, err

@@ -51,6 +51,8 @@ type Options struct {
 	// Accounts.Changed whenever the specs change.
 	Specs   func() []groupspec.Spec
 	Breaker *CircuitBreaker
+	// IsBuiltInName reports whether a group's name belongs to one of Clouddriver's built-in accounts. It may be nil.
+	IsBuiltInName func(name string) bool
 	// DescribeFreeze describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It
 	// returns "" if there is none.
 	DescribeFreeze func(name string) string
@@ -109,7 +111,7 @@ func (g *Groups) GroupAccounts() []call.Account {
 
 func (g *Groups) groupAccounts(all []call.Account) (groups []call.Account) {
 	for _, r := range g.Specs() {
-		if account, problem := groupAccount(&r, all); problem == "" {
+		if account, problem := g.visibleAccount(&r, all); problem == "" {
 			groups = append(groups, account)
 		}
 	}
@@ -137,7 +139,7 @@ func (g *Groups) States() (states []State) {
 	}
 	all, complete := g.Accounts.List()
 	for _, r := range specs {
-		_, problem := groupAccount(&r, all)
+		_, problem := g.visibleAccount(&r, all)
 		if !complete {
 			problem = "" // Report no problem yet, because accounts that are still loading may be members.
 		}
@@ -169,7 +171,7 @@ func accountNames(members []call.Account) (names []string) {
 func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
 	if r := g.findSpec(name); r != nil {
 		all, _ := g.Accounts.List()
-		if account, problem := groupAccount(r, all); problem == "" {
+		if account, problem := g.visibleAccount(r, all); problem == "" {
 			return account, true
 		}
 	}
@@ -207,6 +209,14 @@ func membersOf(r *groupspec.Spec, all []call.Account) (members []call.Account) {
 
 func isMember(r *groupspec.Spec, a *call.Account) bool {
 	return r.Selects(a.Declaration.GetName(), a.Declaration.GetZone(), a.Labels)
+}
+
+// visibleAccount is like groupAccount, but also hides a group whose name belongs to a built-in account.
+func (g *Groups) visibleAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+	if g.IsBuiltInName != nil && g.IsBuiltInName(r.Name) {
+		return account, "a built-in account has the same name; rename the group"
+	}
+	return groupAccount(r, all)
 }
 
 // groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.

@@ -26,7 +26,7 @@ func (g *Groups) PreviewDefinition(ctx context.Context, spec *groupspec.Spec) (D
 		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
 	}
 	p := DefinitionPreview{State: State{Name: spec.Name}}
-	_, p.HiddenReason = groupAccount(spec, all)
+	_, p.HiddenReason = g.visibleAccount(spec, all)
 	p.setWaves(spec, membersOf(spec, all), true)
 	current := g.findSpec(spec.Name)
 	for i := range all {

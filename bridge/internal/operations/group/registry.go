@@ -44,6 +44,9 @@ type Authorizer func(groupspec.Spec) error
 // Registry holds the group definitions from the configuration and the dynamic groups created at run time. If both
 // define a name, the configuration wins. A dynamic group reaches all bridges that share a database within seconds.
 type Registry struct {
+	// CheckBuiltInName returns the reason to reject a new group because of a built-in account, or "". It may be nil.
+	CheckBuiltInName func(ctx context.Context, name string) (reason string, err error)
+
 	store SpecStore
 	// configuredSpecs returns the groups in the current configuration. parseDefinition parses a definition in the
 	// configuration's format.

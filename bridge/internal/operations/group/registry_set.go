@@ -139,7 +139,14 @@ func (r *Registry) validateNewName(ctx context.Context, name string) error {
 		return fmt.Errorf("%w: name %q is already used by account %q; choose another name", ErrInvalidDefinition, name,
 			account)
 	}
-	return nil
+	if r.CheckBuiltInName == nil {
+		return nil
+	}
+	reason, err := r.CheckBuiltInName(ctx, name)
+	if reason != "" {
+		return fmt.Errorf("%w: %s", ErrInvalidDefinition, reason)
+	}
+	return err
 }
 
 // Load returns the current spec of a group. The row is nil if the group is defined in the configuration. Unlike Find,

@@ -72,7 +72,7 @@ func (g *Groups) resolveGroup(name string) (r *groupspec.Spec, members []string,
 		return nil, nil, &notStartedError{
 			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
 	}
-	if _, problem := groupAccount(r, all); problem != "" {
+	if _, problem := g.visibleAccount(r, all); problem != "" {
 		return nil, nil, nil
 	}
 	return r, accountNames(membersOf(r, all)), nil

@@ -57,6 +57,9 @@ const (
 	// AdminServiceResumeAccountProcedure is the fully-qualified name of the AdminService's
 	// ResumeAccount RPC.
 	AdminServiceResumeAccountProcedure = "/fairlead.admin.v1.AdminService/ResumeAccount"
+	// AdminServiceAllowReplacementProcedure is the fully-qualified name of the AdminService's
+	// AllowReplacement RPC.
+	AdminServiceAllowReplacementProcedure = "/fairlead.admin.v1.AdminService/AllowReplacement"
 	// AdminServiceResyncAccountProcedure is the fully-qualified name of the AdminService's
 	// ResyncAccount RPC.
 	AdminServiceResyncAccountProcedure = "/fairlead.admin.v1.AdminService/ResyncAccount"
@@ -217,6 +220,9 @@ type AdminServiceClient interface {
 	PauseAccount(context.Context, *connect.Request[v1.PauseAccountRequest]) (*connect.Response[v1.PauseAccountResponse], error)
 	// ResumeAccount resumes a released or paused account. The agent that declares the account starts caching it again.
 	ResumeAccount(context.Context, *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error)
+	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
+	// withdraws the approval.
+	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
 	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
@@ -400,6 +406,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+AdminServiceResumeAccountProcedure,
 			connect.WithSchema(adminServiceMethods.ByName("ResumeAccount")),
+			connect.WithClientOptions(opts...),
+		),
+		allowReplacement: connect.NewClient[v1.AllowReplacementRequest, v1.AllowReplacementResponse](
+			httpClient,
+			baseURL+AdminServiceAllowReplacementProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
 			connect.WithClientOptions(opts...),
 		),
 		resyncAccount: connect.NewClient[v1.ResyncAccountRequest, v1.ResyncAccountResponse](
@@ -709,6 +721,7 @@ type adminServiceClient struct {
 	releaseAccount         *connect.Client[v1.ReleaseAccountRequest, v1.ReleaseAccountResponse]
 	pauseAccount           *connect.Client[v1.PauseAccountRequest, v1.PauseAccountResponse]
 	resumeAccount          *connect.Client[v1.ResumeAccountRequest, v1.ResumeAccountResponse]
+	allowReplacement       *connect.Client[v1.AllowReplacementRequest, v1.AllowReplacementResponse]
 	resyncAccount          *connect.Client[v1.ResyncAccountRequest, v1.ResyncAccountResponse]
 	createToken            *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	listTokens             *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
@@ -798,6 +811,11 @@ func (c *adminServiceClient) PauseAccount(ctx context.Context, req *connect.Requ
 // ResumeAccount calls fairlead.admin.v1.AdminService.ResumeAccount.
 func (c *adminServiceClient) ResumeAccount(ctx context.Context, req *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error) {
 	return c.resumeAccount.CallUnary(ctx, req)
+}
+
+// AllowReplacement calls fairlead.admin.v1.AdminService.AllowReplacement.
+func (c *adminServiceClient) AllowReplacement(ctx context.Context, req *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
+	return c.allowReplacement.CallUnary(ctx, req)
 }
 
 // ResyncAccount calls fairlead.admin.v1.AdminService.ResyncAccount.
@@ -1066,6 +1084,9 @@ type AdminServiceHandler interface {
 	PauseAccount(context.Context, *connect.Request[v1.PauseAccountRequest]) (*connect.Response[v1.PauseAccountResponse], error)
 	// ResumeAccount resumes a released or paused account. The agent that declares the account starts caching it again.
 	ResumeAccount(context.Context, *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error)
+	// AllowReplacement allows an agent to replace one of Clouddriver's built-in Kubernetes accounts. RemoveAccount
+	// withdraws the approval.
+	AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error)
 	// ResyncAccount compares an account's cache, including the stored bodies, with its agent's records. It returns when
 	// every comparison has converged or been abandoned. The agent's session must be on this bridge.
 	ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error)
@@ -1245,6 +1266,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		AdminServiceResumeAccountProcedure,
 		svc.ResumeAccount,
 		connect.WithSchema(adminServiceMethods.ByName("ResumeAccount")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceAllowReplacementHandler := connect.NewUnaryHandler(
+		AdminServiceAllowReplacementProcedure,
+		svc.AllowReplacement,
+		connect.WithSchema(adminServiceMethods.ByName("AllowReplacement")),
 		connect.WithHandlerOptions(opts...),
 	)
 	adminServiceResyncAccountHandler := connect.NewUnaryHandler(
@@ -1559,6 +1586,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServicePauseAccountHandler.ServeHTTP(w, r)
 		case AdminServiceResumeAccountProcedure:
 			adminServiceResumeAccountHandler.ServeHTTP(w, r)
+		case AdminServiceAllowReplacementProcedure:
+			adminServiceAllowReplacementHandler.ServeHTTP(w, r)
 		case AdminServiceResyncAccountProcedure:
 			adminServiceResyncAccountHandler.ServeHTTP(w, r)
 		case AdminServiceCreateTokenProcedure:
@@ -1696,6 +1725,10 @@ func (UnimplementedAdminServiceHandler) PauseAccount(context.Context, *connect.R
 
 func (UnimplementedAdminServiceHandler) ResumeAccount(context.Context, *connect.Request[v1.ResumeAccountRequest]) (*connect.Response[v1.ResumeAccountResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.ResumeAccount is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) AllowReplacement(context.Context, *connect.Request[v1.AllowReplacementRequest]) (*connect.Response[v1.AllowReplacementResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.admin.v1.AdminService.AllowReplacement is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ResyncAccount(context.Context, *connect.Request[v1.ResyncAccountRequest]) (*connect.Response[v1.ResyncAccountResponse], error) {

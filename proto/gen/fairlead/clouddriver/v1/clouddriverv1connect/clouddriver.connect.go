@@ -66,6 +66,9 @@ const (
 	// ClouddriverServiceReportAccountsProcedure is the fully-qualified name of the ClouddriverService's
 	// ReportAccounts RPC.
 	ClouddriverServiceReportAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportAccounts"
+	// ClouddriverServiceReportBuiltInAccountsProcedure is the fully-qualified name of the
+	// ClouddriverService's ReportBuiltInAccounts RPC.
+	ClouddriverServiceReportBuiltInAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportBuiltInAccounts"
 	// ClouddriverServiceGetStatusProcedure is the fully-qualified name of the ClouddriverService's
 	// GetStatus RPC.
 	ClouddriverServiceGetStatusProcedure = "/fairlead.clouddriver.v1.ClouddriverService/GetStatus"
@@ -102,6 +105,8 @@ type ClouddriverServiceClient interface {
 	// ReportAccounts reports all Kubernetes accounts from Clouddriver's other sources that match Capture.configured. If a
 	// source cannot be read, the plugin sends no report.
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
+	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
+	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
@@ -165,6 +170,12 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportAccounts")),
 			connect.WithClientOptions(opts...),
 		),
+		reportBuiltInAccounts: connect.NewClient[v1.ReportBuiltInAccountsRequest, v1.ReportBuiltInAccountsResponse](
+			httpClient,
+			baseURL+ClouddriverServiceReportBuiltInAccountsProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
+			connect.WithClientOptions(opts...),
+		),
 		getStatus: connect.NewClient[v1.GetStatusRequest, v1.GetStatusResponse](
 			httpClient,
 			baseURL+ClouddriverServiceGetStatusProcedure,
@@ -176,15 +187,16 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 
 // clouddriverServiceClient implements ClouddriverServiceClient.
 type clouddriverServiceClient struct {
-	execute           *connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]
-	rollout           *connect.Client[v1.RolloutRequest, v1.RolloutResponse]
-	validateManifests *connect.Client[v1.ValidateManifestsRequest, v1.ValidateManifestsResponse]
-	reportTaskPolls   *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
-	watchAccounts     *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
-	holdNewAccounts   *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
-	noticeAccount     *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
-	reportAccounts    *connect.Client[v1.ReportAccountsRequest, v1.ReportAccountsResponse]
-	getStatus         *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
+	execute               *connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]
+	rollout               *connect.Client[v1.RolloutRequest, v1.RolloutResponse]
+	validateManifests     *connect.Client[v1.ValidateManifestsRequest, v1.ValidateManifestsResponse]
+	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
+	watchAccounts         *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
+	holdNewAccounts       *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
+	noticeAccount         *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
+	reportAccounts        *connect.Client[v1.ReportAccountsRequest, v1.ReportAccountsResponse]
+	reportBuiltInAccounts *connect.Client[v1.ReportBuiltInAccountsRequest, v1.ReportBuiltInAccountsResponse]
+	getStatus             *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
 }
 
 // Execute calls fairlead.clouddriver.v1.ClouddriverService.Execute.
@@ -227,6 +239,11 @@ func (c *clouddriverServiceClient) ReportAccounts(ctx context.Context, req *conn
 	return c.reportAccounts.CallUnary(ctx, req)
 }
 
+// ReportBuiltInAccounts calls fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts.
+func (c *clouddriverServiceClient) ReportBuiltInAccounts(ctx context.Context, req *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error) {
+	return c.reportBuiltInAccounts.CallUnary(ctx, req)
+}
+
 // GetStatus calls fairlead.clouddriver.v1.ClouddriverService.GetStatus.
 func (c *clouddriverServiceClient) GetStatus(ctx context.Context, req *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {
 	return c.getStatus.CallUnary(ctx, req)
@@ -264,6 +281,8 @@ type ClouddriverServiceHandler interface {
 	// ReportAccounts reports all Kubernetes accounts from Clouddriver's other sources that match Capture.configured. If a
 	// source cannot be read, the plugin sends no report.
 	ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error)
+	// ReportBuiltInAccounts reports the names that Clouddriver's own accounts use, after each change and every minute.
+	ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error)
 	// GetStatus returns the status that the plugin's health indicator shows.
 	GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error)
 }
@@ -323,6 +342,12 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportAccounts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceReportBuiltInAccountsHandler := connect.NewUnaryHandler(
+		ClouddriverServiceReportBuiltInAccountsProcedure,
+		svc.ReportBuiltInAccounts,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ReportBuiltInAccounts")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceGetStatusHandler := connect.NewUnaryHandler(
 		ClouddriverServiceGetStatusProcedure,
 		svc.GetStatus,
@@ -347,6 +372,8 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceNoticeAccountHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportAccountsProcedure:
 			clouddriverServiceReportAccountsHandler.ServeHTTP(w, r)
+		case ClouddriverServiceReportBuiltInAccountsProcedure:
+			clouddriverServiceReportBuiltInAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceGetStatusProcedure:
 			clouddriverServiceGetStatusHandler.ServeHTTP(w, r)
 		default:
@@ -388,6 +415,10 @@ func (UnimplementedClouddriverServiceHandler) NoticeAccount(context.Context, *co
 
 func (UnimplementedClouddriverServiceHandler) ReportAccounts(context.Context, *connect.Request[v1.ReportAccountsRequest]) (*connect.Response[v1.ReportAccountsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportAccounts is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ReportBuiltInAccounts(context.Context, *connect.Request[v1.ReportBuiltInAccountsRequest]) (*connect.Response[v1.ReportBuiltInAccountsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportBuiltInAccounts is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {

@@ -24,8 +24,9 @@ final class AccountSnapshot {
     this.pending = new TreeSet<>(pending);
   }
 
-  /** Reports whether agents serve this stored account or are about to. */
+  /** Reports whether agents serve this built-in account or are about to. */
   boolean isAgentAccount(String name) {
-    return accounts.containsKey(name) || capture.isClaimed(name) || pending.contains(name);
+    return accounts.containsKey(name) && !BuiltInAccounts.isTentative(accounts.get(name))
+        || capture.isClaimed(name) || pending.contains(name);
   }
 }

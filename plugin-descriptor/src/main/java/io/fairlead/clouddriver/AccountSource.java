@@ -5,17 +5,14 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinitionSource;
-import java.text.Normalizer;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Supplier;
-import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,7 +25,6 @@ import org.slf4j.LoggerFactory;
  */
 final class AccountSource implements CredentialsDefinitionSource<CredentialsDefinition> {
   private static final Logger log = LoggerFactory.getLogger(AccountSource.class);
-  private static final Pattern ACCENTS = Pattern.compile("\\p{InCombiningDiacriticalMarks}");
   // Ignores unknown properties, because account fields differ between Clouddriver versions.
   private static final ObjectMapper LENIENT_MAPPER =
       new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
@@ -55,17 +51,24 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   @Override
   public synchronized List<CredentialsDefinition> getCredentialsDefinitions() {
     accounts.awaitInitialList();
-    Collection<JsonNode> agentAccounts = withheld ? List.of() : accounts.snapshot().accounts.values();
+    AccountSnapshot snapshot = accounts.snapshot();
+    Collection<JsonNode> agentAccounts = withheld ? List.of() : snapshot.accounts.values();
     List<CredentialsDefinition> configuredAccounts = new ArrayList<>();
     configuredSource.get().forEach(a -> configuredAccounts.add((CredentialsDefinition) a));
+    accounts.builtIn.update(BuiltInAccounts.Source.CONFIGURED, configuredAccounts);
     Map<String, String> configuredNames = new HashMap<>(); // The keys are folded names.
-    configuredAccounts.forEach(a -> configuredNames.put(foldName(a.getName()), a.getName()));
+    configuredAccounts.forEach(a -> configuredNames.put(BuiltInAccounts.foldName(a.getName()), a.getName()));
 
     List<CredentialsDefinition> all = new ArrayList<>();
     Set<String> names = new HashSet<>();
     for (JsonNode agentAccount : agentAccounts) {
       String name = agentAccount.path("name").asText();
-      String conflictingName = configuredNames.get(foldName(name));
+      if (accounts.builtIn.blocks(agentAccount)) {
+        warnOnce("Fairlead: ignoring {} \"{}\" because a built-in account has its name",
+            agentAccount.path("group").asBoolean() ? "group" : "agent account", name);
+        continue;
+      }
+      String conflictingName = configuredNames.get(BuiltInAccounts.foldName(name));
       if (conflictingName != null && !conflictingName.equals(name)) {
         warnOnce("Fairlead: rejected agent account \"{}\" because its cache rows would collide "
             + "with account \"{}\" in Clouddriver's configuration; rename one of them", name, conflictingName);
@@ -81,7 +84,7 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
     for (CredentialsDefinition account : configuredAccounts) {
       if (names.contains(account.getName())) {
         warnOnce("Fairlead: account \"{}\" in Clouddriver's configuration is replaced by the agent account with the same name{}", account.getName(), "");
-      } else {
+      } else if (withheld || !snapshot.isAgentAccount(account.getName())) {
         all.add(account);
       }
     }
@@ -123,17 +126,8 @@ final class AccountSource implements CredentialsDefinitionSource<CredentialsDefi
   }
 
   private void warnOnce(String format, String a, String b) {
-    if (loggedWarnings.add(format + a)) {
+    if (loggedWarnings.add(format + a + b)) {
       log.warn(format, a, b);
     }
-  }
-
-  /**
-   * Returns the same text for names that differ only in case or accents. Clouddriver's tables ignore both, and Fiat
-   * also equates letters that have the same uppercase form.
-   */
-  private static String foldName(String name) {
-    String decomposed = Normalizer.normalize(name == null ? "" : name, Normalizer.Form.NFKD);
-    return ACCENTS.matcher(decomposed).replaceAll("").toLowerCase(Locale.ROOT).toUpperCase(Locale.ROOT);
   }
 }

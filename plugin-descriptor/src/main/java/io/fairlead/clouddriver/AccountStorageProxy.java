@@ -21,6 +21,8 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.BeanFactoryAware;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.util.ClassUtils;
@@ -35,7 +37,7 @@ import org.springframework.util.ClassUtils;
  * <p>A background thread retries failed notifications. It also reports the accounts of other sources, and credentials
  * that only Clouddriver can read.
  */
-final class AccountStorageProxy implements SmartInitializingSingleton, DisposableBean, Runnable {
+final class AccountStorageProxy implements BeanFactoryAware, SmartInitializingSingleton, DisposableBean, Runnable {
   private static final Logger log = LoggerFactory.getLogger(AccountStorageProxy.class);
   /** Short, because a user's request waits for the notification. */
   private static final Duration NOTIFY_TIMEOUT = Duration.ofSeconds(3);
@@ -60,6 +62,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
   private final Set<String> warnedAccounts = ConcurrentHashMap.newKeySet();
   /** Returns a stored account with its secret references resolved. Null until the repository is wrapped. */
   private volatile Function<String, Object> accountLookup;
+  private volatile Supplier<List<?>> otherProviders = List::of;
   // Only the background thread uses the fields below.
   private JsonNode lastReport;
   private long reportedAt;
@@ -85,6 +88,11 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
     this.isLoaded = isLoaded;
     this.otherAccounts = otherAccounts;
     this.resolver = resolver;
+  }
+
+  @Override
+  public void setBeanFactory(BeanFactory beans) {
+    otherProviders = () -> Clouddriver.otherProviderAccounts(beans);
   }
 
   /** Returns a proxy for the repository bean. Methods are matched by name, because {@code save} was added in 1.29. */
@@ -178,6 +186,7 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
 
   /** Returns the stored accounts that the built-in provider should serve. */
   private List<?> excludeAgentAccounts(List<?> stored) {
+    accounts.builtIn.update(BuiltInAccounts.Source.STORED, stored);
     // Take the snapshot after the storage was read: an account is marked as pending before it is stored.
     AccountSnapshot snapshot = accounts.snapshot();
     List<Object> remaining = new ArrayList<>();
@@ -235,9 +244,12 @@ final class AccountStorageProxy implements SmartInitializingSingleton, Disposabl
   @Override
   public void run() {
     Capture capture = accounts.capture();
+    BuiltInReporter reporter = new BuiltInReporter(bridge, accounts, isLoaded, otherAccounts, otherProviders);
+    reporter.poll();
     while (!stopped) {
       capture = accounts.awaitCaptureChange(capture, pollInterval);
       try {
+        reporter.poll();
         if (accounts.problem() == null) {
           reconcilePending();
           sendReport(capture);

@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -34,6 +35,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
   /** The startup wait is shorter with a saved list, because waiting only refreshes that list. */
   private static final Duration CACHED_START_TIMEOUT = Duration.ofSeconds(15);
 
+  final BuiltInAccounts builtIn = new BuiltInAccounts();
   private final BridgeClient bridge;
   private final Settings settings;
   private final Supplier<Map<String, String>> statusHeaders;
@@ -111,18 +113,33 @@ final class AccountWatcher implements DisposableBean, Runnable {
     }
   }
 
-  /** Reports whether the bridge lists the account. */
+  /** Reports whether the bridge lists the account, and no built-in account blocks it. */
   boolean contains(String name) {
     synchronized (lock) {
-      return accounts.containsKey(name);
+      return accounts.containsKey(name) && !builtIn.blocks(accounts.get(name));
     }
   }
 
   /** Reports whether the account is a group for which the bridge rolls out whole operations. */
   boolean isGroup(String name) {
     synchronized (lock) {
-      return accounts.containsKey(name) && accounts.get(name).path("group").asBoolean();
+      return contains(name) && accounts.get(name).path("group").asBoolean();
     }
+  }
+
+  /** Makes Clouddriver reload its accounts if any of them is tentative. */
+  void reloadTentativeAccounts() {
+    synchronized (lock) {
+      if (accounts.values().stream().anyMatch(BuiltInAccounts::isTentative)) {
+        version++;
+        lock.notifyAll();
+      }
+    }
+  }
+
+  /** Returns an ID that differs between Clouddriver's pods, and stays the same when a container restarts. */
+  String replicaId() {
+    return UUID.nameUUIDFromBytes((System.getenv("HOSTNAME") + stateFile).getBytes(StandardCharsets.UTF_8)).toString();
   }
 
   Capture capture() {
@@ -155,7 +172,7 @@ final class AccountWatcher implements DisposableBean, Runnable {
       if (!pending.remove(name)) {
         return;
       }
-      if (!accounts.containsKey(name) && !capture.isClaimed(name)) {
+      if (!contains(name) && !capture.isClaimed(name)) {
         version++;
         lock.notifyAll();
       }

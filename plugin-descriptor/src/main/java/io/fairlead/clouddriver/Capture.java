@@ -58,7 +58,7 @@ final class Capture {
         && json.path("except").equals(other.json.path("except"));
   }
 
-  /** Reports whether this stored account is reserved for agents, even if the bridge does not list it yet. */
+  /** Reports whether this built-in account is reserved for agents, even if the bridge does not list it yet. */
   boolean isClaimed(String name) {
     return claimed.contains(name);
   }

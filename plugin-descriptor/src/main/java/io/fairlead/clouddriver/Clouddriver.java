@@ -23,6 +23,7 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
@@ -43,7 +44,8 @@ import org.springframework.util.ReflectionUtils;
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
  *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
- *                       ManagedAccount (created by Jackson), KubernetesNamedAccountCredentials (created with
+ *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership),
+ *                       KubernetesNamedAccountCredentials (created with
  *                       KubernetesCredentials.Factory up to 1.27), SqlUnknownAgentCleanupAgent (run),
  *                       AccountDefinitionRepository (create, save, update, delete, listByType, getByName),
  *                       AccountDefinitionSource, OperationsController (its fields orchestrationProcessor and
@@ -250,10 +252,25 @@ final class Clouddriver {
 
   /** Returns the names of the accounts of all providers, as /credentials lists them. */
   Collection<String> accountNames() {
+    return allAccounts(beans).map(Credentials::getName).collect(Collectors.toSet());
+  }
+
+  /** Returns the accounts of all providers except Kubernetes. */
+  static List<Credentials> otherProviderAccounts(BeanFactory beans) {
+    return allAccounts(beans).filter(account -> !PROVIDER_NAME.equals(account.getType())).collect(Collectors.toList());
+  }
+
+  private static Stream<Credentials> allAccounts(BeanFactory beans) {
     Object provider = beans.getBean(ClassUtils.resolveClassName(SECURITY + "AccountCredentialsProvider",
-        managedAccount.getClassLoader()));
-    return ((Collection<?>) callGetter(provider, "getAll")).stream().map(account -> ((Credentials) account).getName())
-        .collect(Collectors.toSet());
+        PrivilegedSpringPlugin.class.getClassLoader()));
+    return ((Collection<?>) callGetter(provider, "getAll")).stream().map(Credentials.class::cast);
+  }
+
+  /** Returns the fields of a Kubernetes account definition that restrict who can use the account. */
+  static Map<String, Object> accessOf(Object definition) {
+    return Map.of("permissions", Objects.requireNonNullElse(callGetter(definition, "getPermissions"), Map.of()),
+        "requiredGroupMembership",
+        Objects.requireNonNullElse(callGetter(definition, "getRequiredGroupMembership"), List.of()));
   }
 
   /**

@@ -108,6 +108,26 @@ class AccountSourceTest {
   }
 
   @Test
+  void keepsConfiguredAccountForTentativeAccountAlsoFromSavedList() throws InterruptedException {
+    configured.add(new FakeAccount("prod", "kubectl"));
+    bridge.accountLists.add(FakeBridge.tentativeList("prod"));
+    for (Settings settings : List.of(bridge.settings(Duration.ofSeconds(10)), bridge.settings())) {
+      AccountWatcher accounts = startWatcher(settings);
+      assertEquals(configured, newSource(accounts).getCredentialsDefinitions());
+      assertEquals(1, accounts.listAccounts().size());
+      assertEquals(List.of(false, false), List.of(accounts.contains("prod"), accounts.isGroup("prod")));
+      eventually(() -> bridge.statusCalls.get() > 0); // The list is saved.
+    }
+  }
+
+  @Test
+  void hidesConfiguredAccountWithReservedName() {
+    configured.add(new FakeAccount("prod", "kubectl"));
+    bridge.accountLists.add(FakeBridge.listWithCapture("{\"names\":[\"prod\"]}", "a"));
+    assertEquals("a", names(newSource(startWatcher(bridge.settings(Duration.ofSeconds(10))))));
+  }
+
+  @Test
   void reusesInstanceOfUnchangedAccount() throws InterruptedException {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.fasterxml.jackson.annotation.JsonInclude;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.netflix.spinnaker.credentials.Credentials;
 import com.netflix.spinnaker.credentials.MapBackedCredentialsRepository;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
 import com.netflix.spinnaker.credentials.definition.CredentialsDefinition;
@@ -176,6 +177,41 @@ class AccountStorageProxyTest {
       }
     }, accounts).load();
     return found.stream().map(CredentialsDefinition::getName).collect(Collectors.joining(" "));
+  }
+
+  @Test
+  void keepsStoredAccountsForTentativeAccounts() throws Exception {
+    delegate.create(new FakeAccount("prod"));
+    delegate.create(new FakeAccount("Stage"));
+    accounts.applyAccountList(BridgeClient.JSON.readTree(FakeBridge.tentativeList("free", "prod", "stage")));
+    assertEquals("Stage prod", listedNames());
+    assertEquals("Stage prod free", namesLoadedDuring(() -> {}));
+  }
+
+  @Test
+  void reportsBuiltInAccountsAndLoadedTentativeAccounts() throws Exception {
+    delegate.create(new FakeAccount("prod", "a secret"));
+    Credentials aws = new Credentials() {
+      @Override
+      public String getName() {
+        return "cloud";
+      }
+
+      @Override
+      public String getType() {
+        return "aws";
+      }
+    };
+    sendListAndAwait(FakeBridge.tentativeList("cloud", "free", "prod", "waiting"), () -> accounts.problem() == null);
+    BuiltInReporter reporter = new BuiltInReporter(new BridgeClient(bridge.settings()), accounts,
+        Set.of("cloud", "free", "prod")::contains, List::of, () -> List.of(aws));
+    reporter.poll();
+    assertEquals(0, bridge.builtInReports.size(), "reported before Clouddriver loaded its accounts");
+    assertEquals("prod free waiting", namesLoadedDuring(() -> {}));
+    reporter.poll();
+    JsonNode report = bridge.builtInReports.remove();
+    assertEquals("[{'name':'cloud','provider':'aws'},{'name':'prod','provider':'kubernetes'}] ['free']",
+        (report.get("accounts") + " " + report.get("loaded")).replace('"', '\''));
   }
 
   @Test

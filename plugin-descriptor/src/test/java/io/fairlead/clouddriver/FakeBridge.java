@@ -57,6 +57,7 @@ final class FakeBridge implements AutoCloseable {
   final BlockingQueue<String> notices = new LinkedBlockingQueue<>();
   volatile String noticeResponse = "{\"taken\":true}";
   final BlockingQueue<JsonNode> reports = new LinkedBlockingQueue<>();
+  final BlockingQueue<JsonNode> builtInReports = new LinkedBlockingQueue<>();
   /** The responses to ReportAccounts calls, each used once. */
   final Queue<String> reportResponses = new ConcurrentLinkedQueue<>();
 
@@ -109,6 +110,10 @@ final class FakeBridge implements AutoCloseable {
     });
     server.createContext(service + "ReportTaskPolls", e -> unary(e, request -> {
       request.path("tasks").forEach(task -> polls.add(task.asText()));
+      return "{}";
+    }));
+    server.createContext(service + "ReportBuiltInAccounts", e -> unary(e, request -> {
+      builtInReports.add(request);
       return "{}";
     }));
     server.createContext(service + "WatchAccounts", e -> stream(e, (request, out) -> {
@@ -213,6 +218,11 @@ final class FakeBridge implements AutoCloseable {
           + "/Core\"],\"types\":[\"pod\"]}");
     }
     return "{\"revision\":\"r\"," + (complete ? "\"complete\":true," : "") + "\"accounts\":[" + accounts + "]}";
+  }
+
+  /** Returns a complete list of groups that do not own their names yet. */
+  static String tentativeList(String... names) {
+    return list(true, names).replace("\"definition\"", "\"tentative\":true,\"group\":true,\"definition\"");
   }
 
   @Override

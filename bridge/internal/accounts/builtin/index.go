@@ -1,0 +1,274 @@
+package builtin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/accountname"
+)
+
+const (
+	kubernetes = "kubernetes"
+	// reportTTL is three of the plugin's report intervals.
+	reportTTL = 3 * time.Minute
+)
+
+// The reasons for a claim. They are stored.
+const (
+	// ReasonFirst means that Clouddriver loaded the account or group before a built-in account had its name.
+	ReasonFirst = "first"
+	// ReasonUpgrade means that an earlier release, which did not check names, accepted the account or group.
+	ReasonUpgrade = "upgrade"
+	// ReasonMigrated means that the account was adopted, imported or migrated.
+	ReasonMigrated = "migrated"
+	// ReasonApproved means that an operator allowed the replacement.
+	ReasonApproved = "approved"
+	// ReasonReleased means that the account had a claim when a user released it, so a user can resume it.
+	ReasonReleased = "released"
+)
+
+// Account is an account that Clouddriver defines itself.
+type Account struct {
+	Name        string      `json:"name"`
+	Provider    string      `json:"provider"`
+	Permissions Permissions `json:"permissions"`
+}
+
+func (a Account) String() string { return fmt.Sprintf("built-in account %q (%s)", a.Name, a.Provider) }
+
+// isReplaceableBy reports whether Clouddriver would load an account with this name instead of a, and not next to it.
+func (a Account) isReplaceableBy(name string) bool { return a.Name == name && a.Provider == kubernetes }
+
+// Options configures an Index.
+type Options struct {
+	Store *store.Store
+	// ApplicationsTable is Clouddriver's application table. It is empty in polling mode.
+	ApplicationsTable string
+	// GroupNames returns the names of all groups, in a new slice.
+	GroupNames func() []string
+	// IsServedByArmory reports whether the Armory Scale Agent serves an account now.
+	IsServedByArmory func(ctx context.Context, name string) (bool, error)
+	// OnChange is called after the built-in accounts or the claims have changed. reconsider is true if the change may
+	// admit an account that was rejected.
+	OnChange func(reconsider bool)
+}
+
+// Index holds the built-in accounts and the claims. It is safe for concurrent use.
+type Index struct {
+	opts Options
+	// hasRejected is true if an agent was rejected since the last call of OnChange.
+	hasRejected atomic.Bool
+	// updateLock serializes updates, so that an older result cannot replace a newer one. It is a channel so that
+	// waiting for it can be canceled. It guards claimsDigest.
+	updateLock   chan struct{}
+	claimsDigest string
+
+	mu            sync.Mutex
+	reportsDigest string
+	reported      map[string][]Account // by folded name
+	claims        map[store.ClaimKey]string
+}
+
+// New returns an empty index. Load must succeed before accounts are listed or admitted.
+func New(opts Options) *Index {
+	return &Index{opts: opts, updateLock: make(chan struct{}, 1), claims: map[store.ClaimKey]string{}}
+}
+
+// Load reads the database. After an upgrade, it also gives the configured groups their claims, which the migration
+// cannot do.
+func (x *Index) Load(ctx context.Context) error {
+	placeholder := store.ClaimKey{Name: "*", IsGroup: true}
+	if err := x.Refresh(ctx); err != nil || x.IsTentative(placeholder) {
+		return err
+	}
+	var groups []store.ClaimKey
+	for _, name := range x.opts.GroupNames() {
+		groups = append(groups, store.ClaimKey{Name: name, IsGroup: true})
+	}
+	if err := x.opts.Store.AddClaims(ctx, groups, ReasonUpgrade); err != nil {
+		return err
+	}
+	if _, err := x.opts.Store.DeleteClaim(ctx, placeholder); err != nil {
+		return err
+	}
+	return x.Refresh(ctx)
+}
+
+// Refresh reads the changes that other bridges have made.
+func (x *Index) Refresh(ctx context.Context) error {
+	if _, err := x.refreshReports(ctx); err != nil {
+		return err
+	}
+	return x.update(ctx, func() (bool, error) {
+		digest, err := x.opts.Store.ClaimsDigest(ctx)
+		if err != nil || digest == x.claimsDigest {
+			return false, err
+		}
+		claims, err := x.opts.Store.Claims(ctx)
+		if err != nil {
+			return false, err
+		}
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		changed := len(claims)+len(x.claims) > 0
+		x.claims, x.claimsDigest = claims, digest
+		return changed, nil
+	})
+}
+
+// refreshReports reads the reports if they have changed, and reports whether there are any.
+func (x *Index) refreshReports(ctx context.Context) (bool, error) {
+	digest, err := x.opts.Store.BuiltInReportsDigest(ctx)
+	x.mu.Lock()
+	unchanged := digest == x.reportsDigest
+	x.mu.Unlock()
+	if err != nil || unchanged {
+		return digest != "", err
+	}
+	return digest != "", x.update(ctx, func() (bool, error) {
+		reports, err := x.opts.Store.BuiltInReports(ctx)
+		if err != nil {
+			return false, err
+		}
+		reported := map[string][]Account{}
+		for _, report := range slices.Compact(reports) {
+			var accounts []Account
+			if err := json.Unmarshal([]byte(report), &accounts); err != nil {
+				return false, fmt.Errorf("cannot decode Clouddriver's built-in accounts: %w", err)
+			}
+			for _, a := range accounts {
+				key := accountname.Fold(a.Name)
+				reported[key] = append(reported[key], a)
+			}
+		}
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.reported, x.reportsDigest = reported, digest
+		return true, nil
+	})
+}
+
+func (x *Index) update(ctx context.Context, apply func() (changed bool, err error)) error {
+	select {
+	case x.updateLock <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	changed, err := apply()
+	<-x.updateLock
+	if changed {
+		x.opts.OnChange(x.hasRejected.Swap(false))
+	}
+	return err
+}
+
+// cacheClaim applies a stored change without reading all claims. An empty reason deletes the claim.
+func (x *Index) cacheClaim(ctx context.Context, key store.ClaimKey, reason string) error {
+	return x.update(ctx, func() (bool, error) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		if x.claims[key], x.claimsDigest = reason, ""; reason == "" {
+			delete(x.claims, key)
+		}
+		return true, nil
+	})
+}
+
+// Record stores the report of a Clouddriver replica. loaded lists the tentative accounts and groups that the replica
+// has loaded. They get a claim, unless another replica or the account storage has a built-in account with their name.
+func (x *Index) Record(ctx context.Context, replica string, accounts []Account, loaded []store.ClaimKey) error {
+	text, err := json.Marshal(accounts)
+	if err != nil {
+		return err
+	}
+	if err := x.opts.Store.PutBuiltInReport(ctx, replica, string(text), reportTTL); err != nil {
+		return err
+	}
+	if err := x.Refresh(ctx); err != nil {
+		return err
+	}
+	var free []store.ClaimKey
+	for _, key := range loaded {
+		found, err := x.findDefined(ctx, key.Name)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 {
+			free = append(free, key)
+		}
+	}
+	if err := x.opts.Store.AddClaims(ctx, free, ReasonFirst); err != nil {
+		return err
+	}
+	groups := x.opts.GroupNames()
+	for key := range x.copyClaims() {
+		if key.IsGroup && key.Name != "*" && !slices.Contains(groups, key.Name) {
+			if _, err := x.opts.Store.DeleteClaim(ctx, key); err != nil {
+				return err
+			}
+		}
+	}
+	return x.Refresh(ctx)
+}
+
+// IsTentative reports whether an account or group has no claim.
+func (x *Index) IsTentative(key store.ClaimKey) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.claims[key] == ""
+}
+
+// IsContested reports whether an account or group has no claim, and a plugin has reported its name.
+func (x *Index) IsContested(key store.ClaimKey) bool {
+	return x.IsTentative(key) && len(x.findReported(key.Name)) > 0
+}
+
+func (x *Index) copyClaims() map[store.ClaimKey]string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return maps.Clone(x.claims)
+}
+
+func (x *Index) findReported(name string) []Account {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if len(x.reported) == 0 {
+		return nil
+	}
+	return slices.Clone(x.reported[accountname.Fold(name)])
+}
+
+// findDefined returns the reported and the stored built-in accounts that conflict with name.
+func (x *Index) findDefined(ctx context.Context, name string) ([]Account, error) {
+	found := x.findReported(name)
+	stored, provider, err := x.opts.Store.FindClouddriverAccount(ctx, name)
+	if provider != "" {
+		found = append(found,
+			Account{Name: stored.Name, Provider: provider, Permissions: ParsePermissions(stored.Body)})
+	}
+	return found, err
+}
+
+// find returns the built-in accounts that conflict with name. Until a plugin has reported, cached rows are the only
+// evidence of the accounts in Clouddriver's configuration.
+func (x *Index) find(ctx context.Context, name string) ([]Account, error) {
+	hasReport, err := x.refreshReports(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found, err := x.findDefined(ctx, name)
+	if err != nil || len(found) > 0 || hasReport || x.opts.ApplicationsTable == "" {
+		return found, err
+	}
+	if cached, err := x.opts.Store.IsCachedByClouddriver(ctx, x.opts.ApplicationsTable, name); err != nil || !cached {
+		return nil, err
+	}
+	return []Account{{Name: name, Provider: kubernetes}}, nil
+}

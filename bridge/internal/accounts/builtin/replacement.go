@@ -1,0 +1,127 @@
+package builtin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Approve allows an agent to replace a built-in account. It returns the reason if that is not possible. stated lists
+// the permissions that the replacement may add. current is the agent's stored declaration, or nil.
+func (x *Index) Approve(ctx context.Context, name string, stated Permissions, current *linkv1.Account) (reason string,
+	err error) {
+	found, err := x.find(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	if len(found) == 0 {
+		return fmt.Sprintf("no built-in account is named %q; check the name, and that Clouddriver runs with a "+
+			"current plugin", name), nil
+	}
+	text, err := json.Marshal(stated)
+	if err != nil {
+		return "", err
+	}
+	claim := store.Claim{ClaimKey: store.ClaimKey{Name: name}, Reason: ReasonApproved, PermissionsJSON: string(text)}
+	r := Request{Name: name}
+	if current != nil { // The claim applies to the stored declaration immediately.
+		r.Permissions = DeclaredPermissions(current)
+	}
+	if reason := decide(r, found, claim); reason != "" {
+		return reason, nil
+	}
+	if err := x.opts.Store.PutClaim(ctx, claim); err != nil {
+		return "", err
+	}
+	return "", x.cacheClaim(ctx, claim.ClaimKey, claim.Reason)
+}
+
+// RetainClaim keeps the claim of an account that is being released, so that a user can resume the account.
+func (x *Index) RetainClaim(ctx context.Context, name string) error {
+	claim, err := x.opts.Store.AccountClaim(ctx, name)
+	if err != nil || claim.Reason == "" || outlivesAccount(claim.Reason) {
+		return err
+	}
+	claim.Reason = ReasonReleased
+	return x.opts.Store.PutClaim(ctx, claim)
+}
+
+// DeleteClaim deletes the claim of a removed account, or an unused approval. It reports whether there was one.
+func (x *Index) DeleteClaim(ctx context.Context, name string) (bool, error) {
+	key := store.ClaimKey{Name: name}
+	if deleted, err := x.opts.Store.DeleteClaim(ctx, key); err != nil || !deleted {
+		return false, err
+	}
+	return true, x.cacheClaim(ctx, key, "")
+}
+
+// IsReplacement reports whether removing an account would give its name to a built-in account.
+func (x *Index) IsReplacement(ctx context.Context, name string) (bool, error) {
+	found, err := x.find(ctx, name)
+	if err != nil || !slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }) {
+		return false, err
+	}
+	claim, err := x.opts.Store.AccountClaim(ctx, name)
+	return claim.Reason != "", err
+}
+
+// ReplacingGroups returns the groups that own the name of a built-in account. Clouddriver must not serve such a name
+// while the group is hidden, for example because it has no members.
+func (x *Index) ReplacingGroups() []string {
+	return slices.DeleteFunc(x.opts.GroupNames(), func(name string) bool {
+		return x.IsTentative(store.ClaimKey{Name: name, IsGroup: true}) || len(x.findReported(name)) == 0
+	})
+}
+
+// Replacement is a claim on the name of a built-in account.
+type Replacement struct {
+	store.ClaimKey
+
+	Reason string
+	// IsAmbiguous is true if the built-in account has another provider or another spelling, and so is not replaced.
+	IsAmbiguous bool
+	// IsUnused is true for an approval that no agent has used yet.
+	IsUnused bool
+	// IsWider is true if the account grants a permission that the built-in account does not.
+	IsWider bool
+}
+
+// Replacements lists the claims on reported names, sorted by name. declarationOf returns nil for an unknown account.
+// known is false if no plugin has reported.
+func (x *Index) Replacements(ctx context.Context, declarationOf func(string) *linkv1.Account) (list []Replacement,
+	known bool, err error) {
+	if known, err = x.refreshReports(ctx); err != nil {
+		return nil, false, err
+	}
+	groups := x.opts.GroupNames()
+	for key, reason := range x.copyClaims() {
+		found, d := x.findReported(key.Name), declarationOf(key.Name)
+		r := Replacement{ClaimKey: key, Reason: reason, IsUnused: d == nil}
+		if key.IsGroup {
+			d, r.IsUnused = nil, !slices.Contains(groups, key.Name)
+		}
+		if len(found) == 0 || r.IsUnused && reason != ReasonApproved {
+			continue
+		}
+		i := slices.IndexFunc(found, func(a Account) bool { return a.isReplaceableBy(key.Name) })
+		r.IsAmbiguous = i < 0
+		r.IsWider = i >= 0 && d != nil && DeclaredPermissions(d).describeExcess(found[i].Permissions) != ""
+		if reason == ReasonUpgrade && d.GetDynamic() != 0 {
+			rows, err := x.opts.Store.DynamicAccounts(ctx, []string{key.Name})
+			if err != nil {
+				return nil, false, err
+			}
+			if slices.ContainsFunc(rows, IsMigrated) {
+				r.Reason = ReasonMigrated
+			}
+		}
+		list = append(list, r)
+	}
+	slices.SortFunc(list, func(a, b Replacement) int { return strings.Compare(a.Name, b.Name) })
+	return list, known, nil
+}

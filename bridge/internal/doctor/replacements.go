@@ -1,0 +1,69 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+)
+
+// ReplacementsStatus lists the accounts and groups that have the name of a built-in account.
+type ReplacementsStatus struct {
+	List []builtin.Replacement
+	// IsKnown is false if no plugin has reported the built-in accounts.
+	IsKnown bool
+	Err     error
+}
+
+func replacementChecks() []check {
+	return []check{{
+		name:           "accounts-replaced",
+		successMessage: "no account or group has the name of a built-in account",
+		skipReason: func(env *checkInput) string {
+			switch r := env.Replacements; {
+			case r == nil:
+				return "requires a running bridge"
+			case r.Err != nil:
+				return r.Err.Error()
+			case !r.IsKnown:
+				return "no plugin has reported the built-in accounts; Clouddriver may be starting, or its plugin may be outdated"
+			}
+			return ""
+		},
+		run: checkReplacements,
+	}}
+}
+
+func checkReplacements(_ context.Context, env *checkInput) (findings []Finding) {
+	names := map[Finding][]string{}
+	for _, r := range env.Replacements.List {
+		f := classifyReplacement(r)
+		if names[f] == nil {
+			findings = append(findings, f)
+		}
+		names[f] = append(names[f], r.Name)
+	}
+	for i, f := range findings {
+		findings[i].Text += ": " + joinNames(names[f])
+	}
+	return findings
+}
+
+func classifyReplacement(r builtin.Replacement) Finding {
+	const fix = `if this is intended, delete the built-in account or run "fairlead account allow-replacement NAME"; ` +
+		`otherwise, run "fairlead account release NAME --yes"`
+	switch {
+	case r.IsAmbiguous:
+		return Finding{Level: Warning, Text: "names that a built-in account uses with another provider or in another case",
+			Fix: "rename one of the two, because Fiat cannot tell them apart"}
+	case r.IsGroup:
+		return Finding{Level: Warning, Text: "groups that replace a built-in account",
+			Fix: "delete the built-in account, or create the group under another name and delete the old group"}
+	case r.IsUnused:
+		return Finding{Level: OK, Text: "built-in accounts that an agent is allowed to replace"}
+	case r.IsWider && r.Reason != builtin.ReasonApproved:
+		return Finding{Level: Warning, Text: "accounts that replace a built-in account with wider permissions", Fix: fix}
+	case r.Reason == builtin.ReasonFirst || r.Reason == builtin.ReasonUpgrade:
+		return Finding{Level: Warning, Text: "accounts that replace a built-in account without approval", Fix: fix}
+	}
+	return Finding{Level: OK, Text: "accounts that replace a built-in account on request"}
+}

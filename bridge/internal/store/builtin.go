@@ -1,0 +1,73 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// PutBuiltInReport replaces the built-in accounts of a Clouddriver replica, and deletes the reports that are older than
+// ttl. Only a new report deletes old ones, so the names stay known while Clouddriver is down.
+func (s *Store) PutBuiltInReport(ctx context.Context, replica, accountsJSON string, ttl time.Duration) error {
+	_, err := s.db.ExecContext(ctx, `INSERT INTO fairlead_builtin (replica, digest, reported_at, accounts)
+ VALUES (?, ?, `+nowExpression+`, ?)
+ ON DUPLICATE KEY UPDATE digest = VALUES(digest), reported_at = VALUES(reported_at), accounts = VALUES(accounts)`,
+		replica, fmt.Sprintf("%x", sha256.Sum256([]byte(accountsJSON))), accountsJSON)
+	if err == nil {
+		_, err = s.db.ExecContext(ctx, `DELETE FROM fairlead_builtin WHERE reported_at < `+nowExpression+` - ?`,
+			ttl.Milliseconds())
+	}
+	if err != nil {
+		return fmt.Errorf("cannot store Clouddriver's built-in accounts: %w", err)
+	}
+	return nil
+}
+
+// BuiltInReportsDigest returns a text that changes whenever the reported accounts change. It is empty if there is no
+// report. The table has one row for each Clouddriver replica.
+func (s *Store) BuiltInReportsDigest(ctx context.Context) (string, error) {
+	digests, err := collectStrings(s.db.QueryContext(ctx, `SELECT DISTINCT digest FROM fairlead_builtin ORDER BY digest`))
+	if err != nil {
+		return "", fmt.Errorf("cannot read Clouddriver's built-in accounts: %w", err)
+	}
+	return strings.Join(digests, " "), nil
+}
+
+// BuiltInReports returns the JSON of each replica's report.
+func (s *Store) BuiltInReports(ctx context.Context) ([]string, error) {
+	reports, err := collectStrings(s.db.QueryContext(ctx, `SELECT accounts FROM fairlead_builtin ORDER BY replica`))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read Clouddriver's built-in accounts: %w", err)
+	}
+	return reports, nil
+}
+
+// FindClouddriverAccount returns the account of any provider in Clouddriver's account storage that has name, ignoring
+// case. provider is empty if there is none, or if the bridge has no access to the table. On MySQL, the query uses the
+// primary key.
+func (s *Store) FindClouddriverAccount(ctx context.Context, name string) (a ClouddriverAccount, provider string,
+	err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT id, type, body FROM accounts WHERE `+
+		s.pick("id = ?", "lower(id) = lower(?)")+` ORDER BY id = ? DESC LIMIT 1`, name, name).
+		Scan(&a.Name, &provider, &a.Body)
+	if err == nil || errors.Is(err, sql.ErrNoRows) || IsNoTable(err) || isPrivilegeDenied(err) ||
+		hasState(err, stateInsufficientPrivilege) {
+		return a, provider, nil
+	}
+	return a, "", fmt.Errorf("account %q in Clouddriver's storage: %w", name, err)
+}
+
+// IsCachedByClouddriver reports whether a cache table has rows of a Kubernetes account that no agent has ever attached.
+// It uses the index on the column "agent".
+func (s *Store) IsCachedByClouddriver(ctx context.Context, table, name string) (cached bool, err error) {
+	err = s.db.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM `+quoteIdentifier(table)+` WHERE agent LIKE ?)
+ AND NOT EXISTS (SELECT 1 FROM fairlead_fence WHERE account = ?)`, likePrefix(name+"/Kubernetes"), name).Scan(&cached)
+	if err != nil && !IsNoTable(err) {
+		return false, fmt.Errorf("cannot find the rows of account %q in %s: %w", name, table, err)
+	}
+	return cached, nil
+}
