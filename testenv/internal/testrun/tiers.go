@@ -77,6 +77,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
+				suiteStep("permissions"),
 			}, postgresSteps()...)},
 		),
 	}
