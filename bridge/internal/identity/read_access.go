@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/permission"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -25,11 +26,7 @@ func (r *ReadAccess) addRoles(roles []string) {
 
 // hasReadPermission reports whether Fiat would let the user's roles read an account.
 func (r *ReadAccess) hasReadPermission(account *linkv1.Account) bool {
-	if !r.ByRoles {
-		return false
-	}
-	roles, isRestricted := readRoles(account)
-	return !isRestricted || slices.ContainsFunc(roles, r.hasRole)
+	return r.ByRoles && permission.FromAccount(account).Allows(permission.Read, r.Roles...)
 }
 
 func (r *ReadAccess) hasRole(role string) bool {
@@ -41,28 +38,10 @@ func (r *ReadAccess) hasRole(role string) bool {
 func (r *ReadAccess) DropUnusedRoles(accounts []*linkv1.Account) {
 	var used []string
 	for _, account := range accounts {
-		roles, _ := readRoles(account)
+		roles := permission.FromAccount(account).Roles[permission.Read]
 		used = append(used, slices.DeleteFunc(roles, func(role string) bool { return !r.hasRole(role) })...)
 	}
 	r.Roles = sortedUnion(used)
-}
-
-// readRoles returns the roles that may read an account, trimmed and in lowercase. As in Fiat, a role for any permission
-// restricts all permissions, WRITE does not imply READ, and requiredGroupMembership applies only without permissions.
-func readRoles(account *linkv1.Account) (roles []string, isRestricted bool) {
-	for authorization, list := range account.GetPermissions() {
-		isRestricted = isRestricted || len(list.GetRoles()) > 0
-		if strings.EqualFold(authorization, "READ") {
-			roles = append(roles, list.GetRoles()...)
-		}
-	}
-	if !isRestricted {
-		roles = slices.Clone(account.GetRequiredGroupMembership())
-	}
-	for i, role := range roles {
-		roles[i] = strings.ToLower(strings.TrimSpace(role))
-	}
-	return roles, isRestricted || len(roles) > 0
 }
 
 func sortedUnion(lists ...[]string) []string {

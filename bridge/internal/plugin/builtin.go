@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/permission"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -32,7 +33,7 @@ func (s *Server) ReportBuiltInAccounts(ctx context.Context,
 	for _, a := range r.Msg.GetAccounts() {
 		account := builtin.Account{Name: a.GetName(), Provider: a.GetProvider()}
 		if access, err := json.Marshal(a.GetAccess().AsMap()); err == nil && a.GetAccess() != nil {
-			account.Permissions = builtin.ParsePermissions(access)
+			account.Permissions = permission.Parse(access)
 		}
 		accounts = append(accounts, account)
 	}

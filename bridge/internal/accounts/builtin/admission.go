@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/permission"
 	"github.com/fairlead/fairlead/internal/shell"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -27,9 +28,9 @@ func IsMigrated(row store.DynamicAccount) bool {
 // Request describes an account that is about to be created or changed.
 type Request struct {
 	Name        string
-	Permissions Permissions
+	Permissions permission.Set
 	// Granted lists the permissions that the account may have regardless of the built-in account.
-	Granted []Permissions
+	Granted []permission.Set
 	// Exists is true if Fairlead already has the account.
 	Exists bool
 	// IsMigration is true if a user asked to move the account to an agent.
@@ -53,11 +54,11 @@ func decide(r Request, found []Account, claim store.Claim) string {
 		return fmt.Sprintf(`name: %q is already used by %s; choose another name, move the account with `+
 			`"fairlead adopt", or ask an operator to run "%s"`, r.Name, replaced[0], command)
 	}
-	var stated Permissions
+	var stated permission.Set
 	_ = json.Unmarshal([]byte(claim.PermissionsJSON), &stated) // Without valid JSON, nothing was stated.
 	for _, a := range replaced {
-		limits := append([]Permissions{a.Permissions, stated}, r.Granted...)
-		if excess := r.Permissions.describeExcess(limits...); excess != "" {
+		limits := append([]permission.Set{a.Permissions, stated}, r.Granted...)
+		if excess := r.Permissions.DescribeExcess(limits...); excess != "" {
 			return fmt.Sprintf(`permissions: account %q would grant %s, which the built-in account that it replaces `+
 				`is not known to grant; restrict the account, or ask an operator to run "%s" with --read and --write, `+
 				`or with --unrestricted`, r.Name, excess, command)
@@ -85,10 +86,10 @@ func (x *Index) Check(ctx context.Context, r Request) (reason string, err error)
 }
 
 // NewRequest returns the request for an account whose stored declaration is current, or nil for a new account.
-func NewRequest(name string, permissions Permissions, current *linkv1.Account) Request {
+func NewRequest(name string, permissions permission.Set, current *linkv1.Account) Request {
 	r := Request{Name: name, Permissions: permissions, Exists: current != nil}
 	if r.Exists {
-		r.Granted = []Permissions{DeclaredPermissions(current)}
+		r.Granted = []permission.Set{permission.FromAccount(current)}
 	}
 	return r
 }
@@ -96,14 +97,14 @@ func NewRequest(name string, permissions Permissions, current *linkv1.Account) R
 // Admit returns the reason to reject an agent's declaration, or "". current is the stored declaration, or nil. An
 // account that is being migrated gets its claim here, so that the name changes hands only when an agent serves it.
 func (x *Index) Admit(ctx context.Context, d, current *linkv1.Account) (reason string, err error) {
-	r, key := NewRequest(d.GetName(), DeclaredPermissions(d), current), store.ClaimKey{Name: d.GetName()}
+	r, key := NewRequest(d.GetName(), permission.FromAccount(d), current), store.ClaimKey{Name: d.GetName()}
 	if d.GetDynamic() != 0 {
 		rows, err := x.opts.Store.DynamicAccounts(ctx, []string{r.Name})
 		if err != nil {
 			return "", err
 		}
 		if r.IsMigration = len(rows) == 1 && IsMigrated(rows[0]); r.IsMigration {
-			r.Granted = append(r.Granted, ParsePermissions([]byte(rows[0].Definition)))
+			r.Granted = append(r.Granted, permission.Parse([]byte(rows[0].Definition)))
 		}
 	}
 	if !r.IsMigration && !r.Exists {

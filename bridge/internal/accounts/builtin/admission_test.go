@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/permission"
 )
 
 func TestDecide_LimitsPermissions(t *testing.T) {
@@ -18,8 +19,8 @@ func TestDecide_LimitsPermissions(t *testing.T) {
 		{"unrestricted original", `{"permissions":{}}`, `{}`, ""},
 		{"unreadable original", `{"permissions":7}`, ops, "would grant"},
 	} {
-		got := decide(Request{Name: "prod", IsMigration: true, Permissions: ParsePermissions([]byte(c.replacement))},
-			[]Account{{"prod", kubernetes, ParsePermissions([]byte(c.builtIn))}}, store.Claim{})
+		got := decide(Request{Name: "prod", IsMigration: true, Permissions: permission.Parse([]byte(c.replacement))},
+			[]Account{{"prod", kubernetes, permission.Parse([]byte(c.builtIn))}}, store.Claim{})
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

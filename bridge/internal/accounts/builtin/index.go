@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/permission"
 )
 
 const (
@@ -36,9 +37,9 @@ const (
 
 // Account is an account that Clouddriver defines itself.
 type Account struct {
-	Name        string      `json:"name"`
-	Provider    string      `json:"provider"`
-	Permissions Permissions `json:"permissions"`
+	Name        string         `json:"name"`
+	Provider    string         `json:"provider"`
+	Permissions permission.Set `json:"permissions"`
 }
 
 func (a Account) String() string { return fmt.Sprintf("built-in account %q (%s)", a.Name, a.Provider) }
@@ -251,7 +252,7 @@ func (x *Index) findDefined(ctx context.Context, name string) ([]Account, error)
 	stored, provider, err := x.opts.Store.FindClouddriverAccount(ctx, name)
 	if provider != "" {
 		found = append(found,
-			Account{Name: stored.Name, Provider: provider, Permissions: ParsePermissions(stored.Body)})
+			Account{Name: stored.Name, Provider: provider, Permissions: permission.Parse(stored.Body)})
 	}
 	return found, err
 }

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/permission"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // Approve allows an agent to replace a built-in account. It returns the reason if that is not possible. stated lists
 // the permissions that the replacement may add. current is the agent's stored declaration, or nil.
-func (x *Index) Approve(ctx context.Context, name string, stated Permissions, current *linkv1.Account) (reason string,
+func (x *Index) Approve(ctx context.Context, name string, stated permission.Set, current *linkv1.Account) (reason string,
 	err error) {
 	found, err := x.find(ctx, name)
 	if err != nil {
@@ -30,7 +31,7 @@ func (x *Index) Approve(ctx context.Context, name string, stated Permissions, cu
 	claim := store.Claim{ClaimKey: store.ClaimKey{Name: name}, Reason: ReasonApproved, PermissionsJSON: string(text)}
 	r := Request{Name: name}
 	if current != nil { // The claim applies to the stored declaration immediately.
-		r.Permissions = DeclaredPermissions(current)
+		r.Permissions = permission.FromAccount(current)
 	}
 	if reason := decide(r, found, claim); reason != "" {
 		return reason, nil
@@ -110,7 +111,7 @@ func (x *Index) Replacements(ctx context.Context, declarationOf func(string) *li
 		}
 		i := slices.IndexFunc(found, func(a Account) bool { return a.isReplaceableBy(key.Name) })
 		r.IsAmbiguous = i < 0
-		r.IsWider = i >= 0 && d != nil && DeclaredPermissions(d).describeExcess(found[i].Permissions) != ""
+		r.IsWider = i >= 0 && d != nil && permission.FromAccount(d).DescribeExcess(found[i].Permissions) != ""
 		if reason == ReasonUpgrade && d.GetDynamic() != 0 {
 			rows, err := x.opts.Store.DynamicAccounts(ctx, []string{key.Name})
 			if err != nil {

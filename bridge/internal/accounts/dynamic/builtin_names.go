@@ -6,17 +6,18 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/permission"
 )
 
 // checkBuiltInName returns ErrNameInUse if a definition may not replace the built-in account with its name. current is
 // nil for a new account.
 func (s *Service) checkBuiltInName(ctx context.Context, req ChangeRequest, d Definition,
 	current *store.DynamicAccount) error {
-	r := builtin.Request{Name: d.Name, Permissions: builtin.ParsePermissions([]byte(d.AgentConfigJSON))}
+	r := builtin.Request{Name: d.Name, Permissions: permission.Parse([]byte(d.AgentConfigJSON))}
 	switch {
 	case current != nil:
 		r.Exists, r.IsMigration = true, builtin.IsMigrated(*current)
-		r.Granted = []builtin.Permissions{builtin.ParsePermissions([]byte(current.Definition))}
+		r.Granted = []permission.Set{permission.Parse([]byte(current.Definition))}
 	case req.Source == builtin.SourceMigration:
 		r.IsMigration = true
 	case req.Origin != "" || req.Source == builtin.SourceCopy:

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/internal/permission"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -40,9 +41,9 @@ func (h *ReplacementHandler) AllowReplacement(ctx context.Context,
 	if !h.Registry.IsComplete() {
 		return nil, respond.Unavailable(errors.New("accounts are not loaded yet"))
 	}
-	var stated builtin.Permissions
+	var stated permission.Set
 	if p != nil {
-		stated = builtin.NewPermissions(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite(),
+		stated = permission.New(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite(),
 			"EXECUTE": p.GetWrite(), "CREATE": p.GetWrite()}, nil)
 	}
 	current, _ := h.Registry.Find(ctx, name)
@@ -62,7 +63,7 @@ func (h *ReplacementHandler) CheckJoin(ctx context.Context, r *adminv1.CreateTok
 		return connect.NewError(connect.CodeInvalidArgument, errors.New("declared_permissions requires exactly one account"))
 	}
 	name, p := r.GetAccounts()[0], r.GetDeclaredPermissions()
-	declared := builtin.NewPermissions(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite()}, nil)
+	declared := permission.New(map[string][]string{"READ": p.GetRead(), "WRITE": p.GetWrite()}, nil)
 	reason, err := h.Registry.BuiltIn().Check(ctx, builtin.NewRequest(name, declared, h.Registry.Declaration(name)))
 	if err != nil {
 		return respond.Unavailable(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
+	"github.com/fairlead/fairlead/internal/permission"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -29,9 +30,9 @@ const (
 
 func (a action) permission() string {
 	if a == actionRead {
-		return permissionRead
+		return permission.Read
 	}
-	return permissionWrite
+	return permission.Write
 }
 
 // errRolesUnknown is a temporary denial: the plugin could not look up the user.
@@ -78,7 +79,7 @@ func isCustomKindList(op *linkv1.Operation) bool {
 }
 
 // authorizeRollout checks the caller before a rollout has any effect, including on other rollouts. A rollout that has
-// started must be able to stop and roll back, so it only waits for unknown roles here, and each Apply checks its member.
+// started must be able to stop and roll back, so it only waits for unknown roles here. Each Apply checks its member.
 func authorizeRollout(ctx context.Context, accounts call.Accounts, members []string, existing *journalRecord) error {
 	if existing == nil {
 		return authorize(ctx, accounts, actionWrite, members...)
@@ -96,13 +97,13 @@ func authorizeRollout(ctx context.Context, accounts call.Accounts, members []str
 
 // isAllowed applies Spinnaker's rules to one account.
 func isAllowed(user *clouddriverv1.UserAccess, a action, account *linkv1.Account) bool {
-	permissions := effectivePermissions(account)
-	if permissions == nil {
+	permissions := permission.FromAccount(account)
+	if permissions.Unrestricted {
 		return true
 	}
 	switch user.GetSource() {
 	case clouddriverv1.UserAccess_SOURCE_FIAT:
-		return user.GetAdmin() || len(intersectRoles(permissions[a.permission()].GetRoles(), user.GetRoles())) > 0
+		return user.GetAdmin() || permissions.Allows(a.permission(), user.GetRoles()...)
 	case clouddriverv1.UserAccess_SOURCE_ACCOUNTS_HEADER:
 		return a != actionWrite || slices.ContainsFunc(user.GetAccounts(), func(name string) bool {
 			return strings.EqualFold(name, account.GetName())
