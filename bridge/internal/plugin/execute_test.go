@@ -39,11 +39,11 @@ func TestExecute_RunsCommandAndRespondsLikeKubectl(t *testing.T) {
 	x := e.execute(map[string]any{"account": "prod", "arguments": []string{"apply", "--server-side=true", "-o", "json",
 		"-f", "-"},
 		"stdin": []byte("kind: ConfigMap"), "timeoutMs": "60000", "user": "ann", "execution": "01X",
-		"application": "shop"})
+		"application": "shop", "access": map[string]any{"admin": true}})
 	if x != (commandOutput{stdout: `{"kind":"ConfigMap"}`, stderr: "Warning: careful\n", exit: "code=<nil> killed=<nil>"}) {
 		t.Errorf("%+v", x)
 	}
-	if want := "prod true kind: ConfigMap true {ann 01X shop } true"; seen != want {
+	if want := "prod true kind: ConfigMap true {ann 01X shop  admin:true} true"; seen != want {
 		t.Errorf("the runner saw %q, want %q", seen, want)
 	}
 }

@@ -79,11 +79,11 @@ func TestRollout_ValidatesID(t *testing.T) {
 	for id, want := range map[string]string{"": "invalid_argument", longest + "x": "invalid_argument", longest: ""} {
 		groups := &fakeGroups{}
 		_, code := streamGroups(t, groups, "Rollout", map[string]any{"id": id, "user": "ada", "execution": "01X",
-			"application": "shop"})
+			"application": "shop", "access": map[string]any{"admin": true}})
 		if code != want || want != "" && len(groups.calls) > 0 {
 			t.Errorf("ID %q: got code %q and calls %v, want %q", id, code, groups.calls, want)
 		}
-		if got := strings.Join(groups.calls, ","); want == "" && got != id+" {ada 01X shop }" {
+		if got := strings.Join(groups.calls, ","); want == "" && got != id+" {ada 01X shop  admin:true}" {
 			t.Errorf("got the call %q, want the ID and the caller", got)
 		}
 	}

@@ -175,7 +175,8 @@ class AccountSourceTest {
     bridge.accountLists.add(FakeBridge.list(true, "a", "b"));
     AccountWatcher accounts = startWatcher(bridge.settings(Duration.ofSeconds(10)));
     eventually(() -> bridge.statusCalls.get() == 1);
-    assertEquals("{\"unchanged\":true}", bridge.requests.get(0).toString());
+    assertEquals(BridgeClient.JSON.createObjectNode().put("unchanged", true).put("revision", ""),
+        bridge.requests.get(0));
     bridge.accountLists.add("{\"unchanged\":true}");
     eventually(() -> bridge.statusCalls.get() == 2);
     assertEquals("a b", names(newSource(accounts)));
