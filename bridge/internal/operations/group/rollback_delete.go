@@ -78,6 +78,30 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, memberResult) 
 	return r.checkUsers(ctx, d.change, d.cascade.Root)
 }
 
+// checkAdoption returns the given decision and result, unless they keep a workload that has both adopted and new
+// dependents. Such a workload has changed what ran before the rollout, so its member must not count as restored.
+func (d *deletion) checkAdoption(ctx context.Context, decision rollback.Decision,
+	result memberResult) (rollback.Decision, memberResult) {
+	if !result.ok() || decision.State != rollback.Kept || decision.IsUnverified || !d.change.Ref.IsController() {
+		return decision, result
+	}
+	hasAdopted, hasNew := false, false
+	for _, q := range rollback.DependentQueries(d.cascade.Root) {
+		dependents, listed := d.listDependents(ctx, q, false)
+		if !listed.ok() {
+			return d.restorer.keepAfterFailure(ctx, "cannot list its "+q.Kind+" dependents", listed)
+		}
+		for _, o := range dependents {
+			hasAdopted, hasNew = hasAdopted || o.IsAdopted, hasNew || !o.IsAdopted
+		}
+	}
+	if hasAdopted && hasNew {
+		decision.NeedsDeploy = true
+		decision.Reason += "; it may still run the rollout's version"
+	}
+	return decision, result
+}
+
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 	isRootDeleted bool) (dependents []rollback.Dependent, result memberResult) {
 	r := d.restorer

@@ -175,7 +175,7 @@ func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d r
 			Reason: reason})
 	case d.State != rollback.Unchanged:
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
-			Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified})
+			Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified, NeedsDeploy: d.NeedsDeploy})
 	}
 }
 
@@ -250,7 +250,7 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 		d.Reason = cmp.Or(d.Reason, deletion.note)
 	}
 	if d.Action == rollback.NoAction || !result.ok() {
-		return d, result
+		return deletion.checkAdoption(ctx, d, result)
 	}
 	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
 	// always created.
@@ -271,7 +271,7 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 			if d.Action == rollback.Recreate { // The previous object is still missing.
 				kept = rollback.Decision{State: rollback.Failed, Reason: kept.Reason}
 			}
-			return kept, result
+			return deletion.checkAdoption(ctx, kept, result)
 		}
 		d.Reason = cmp.Or(d.Reason, deletion.note)
 	}

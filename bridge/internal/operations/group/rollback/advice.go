@@ -21,11 +21,26 @@ func (r *Report) NextStep(command string) string {
 }
 
 func (r *Report) retryAdvice(command string) string {
+	retry := `to retry, run "` + command + `"`
 	if r.hasNewerChange() {
-		return `a rollback never overwrites a newer change; either deploy the version that you want, ` +
+		retry = `a rollback never overwrites a newer change; either deploy the version that you want, ` +
 			`or undo that change and run "` + command + `"`
 	}
-	return `to retry, run "` + command + `"`
+	names := r.NameMembers(MemberResult.needsDeploy)
+	if names == "" {
+		return retry
+	}
+	deploy := "a retry cannot restore " + names + "; deploy the version that you want"
+	if slices.ContainsFunc(r.Members, func(m MemberResult) bool {
+		return !m.IsRestored() && !m.LacksPreviousState && !m.needsDeploy()
+	}) {
+		return deploy + "; for the other clusters: " + retry
+	}
+	return deploy
+}
+
+func (m MemberResult) needsDeploy() bool {
+	return slices.ContainsFunc(m.Objects, func(o ObjectResult) bool { return o.NeedsDeploy })
 }
 
 // hasNewerChange reports whether the first problem of any member is a skip. Later skips may follow from a failure.

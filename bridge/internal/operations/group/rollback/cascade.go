@@ -58,6 +58,8 @@ type Dependent struct {
 	Objection string
 	// KeepsRoot is true if the objection applies to the root too, because the object needs the root.
 	KeepsRoot bool
+	// IsAdopted is true if the object existed before the rollout.
+	IsAdopted bool
 }
 
 // Cascade finds the dependents of an object that the rollout created, which is its root.
@@ -93,12 +95,13 @@ func (c Change) NewCascade(live plan.Object) *Cascade {
 func (c *Cascade) Add(o plan.Object, isRootDeleted bool) (Dependent, bool) {
 	isOrphan := isRootDeleted && len(ownersOf(o)) == 0 && !c.unrelated[uidOf(o)] && c.hasGeneratedName(o) &&
 		!c.isOlder(o)
-	if !isOrphan && !slices.ContainsFunc(ownersOf(o), c.isOwner) && !c.isImplicitDependent(o) {
+	isKnownJob := o.Ref().HasKind("job") && c.owners[uidOf(o)] // A manually created Job can have any name.
+	if !isOrphan && !isKnownJob && !slices.ContainsFunc(ownersOf(o), c.isOwner) && !c.isImplicitDependent(o) {
 		c.unrelated[uidOf(o)] = c.unrelated[uidOf(o)] || !isRootDeleted
 		return Dependent{}, false
 	}
 	c.owners[uidOf(o)] = true
-	d := Dependent{Identity: IdentityOf(o), Objection: c.findObjection(o)}
+	d := Dependent{Identity: IdentityOf(o), Objection: c.findObjection(o), IsAdopted: c.isOlder(o)}
 	d.KeepsRoot = d.Objection != "" && !d.Ref.HasKind("job")
 	return d, !isTerminating(o)
 }

@@ -133,6 +133,8 @@ type Decision struct {
 	Unedited plan.Object
 	// IsUnverified is the value for ObjectResult.IsUnverified.
 	IsUnverified bool
+	// NeedsDeploy is the value for ObjectResult.NeedsDeploy.
+	NeedsDeploy bool
 }
 
 // Keep returns the decision not to delete an object.
@@ -277,7 +279,7 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 	case !c.Intent.OnlyScales() && !c.Intent.IsTrafficPatch && hasNewerContent(c.Ref, before, target):
 		return c.skipEdited()
 	case replicasOf(target) < had && (deletesClaims(live, "whenScaled") || deletesClaims(target, "whenScaled")):
-		d.Target, d.State = target.WithReplicas(had), Failed
+		d.Target, d.State, d.NeedsDeploy = target.WithReplicas(had), Failed, true
 		d.Reason = "its replicas are not restored, because scaling down would delete volume claims"
 	}
 	if scaledByOthers {

@@ -59,13 +59,15 @@ type ObjectResult struct {
 	IsDependent bool `json:"dependent,omitempty"`
 	// IsUnverified is true if the object is kept because a check could not run. A retry may remove the object.
 	IsUnverified bool `json:"unverified,omitempty"`
+	// NeedsDeploy is true if the object still has the rollout's change, and no retry can undo that safely.
+	NeedsDeploy bool `json:"needsDeploy,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
 	IsFromEarlierRun bool `json:"-"`
 }
 
 // IsProblem reports whether the object makes a rollback incomplete.
 func (o ObjectResult) IsProblem() bool {
-	return o.State == Skipped || o.State == Failed || o.IsUnverified
+	return o.State == Skipped || o.State == Failed || o.IsUnverified || o.NeedsDeploy
 }
 
 // MemberResult is what a rollback did in one member.
@@ -249,7 +251,7 @@ func (r *Report) Message() string {
 		}
 		for _, o := range m.Objects {
 			switch {
-			case o.IsUnverified:
+			case o.State == Kept && o.IsProblem():
 				add(&problems, m.Name, fmt.Sprintf("kept %s (%s)", o.Ref, o.Reason))
 			case o.State == Kept:
 				add(&kept, m.Name, fmt.Sprintf("kept %s (%s)", o.Ref, o.Reason))
