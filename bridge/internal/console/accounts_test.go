@@ -126,7 +126,7 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 				t.Errorf("%s is offered something for %s", user, account)
 			}
 			if code, text := r.post(path+"/pause", nil); code != http.StatusForbidden ||
-				!strings.Contains(text, "requires the operator role, or the account-manager role for the account") {
+				!strings.Contains(text, "requires the operator role, or the team-manager or account-manager role for the account") {
 				t.Errorf("%s may pause %s: %d %s", user, account, code, text)
 			}
 		}

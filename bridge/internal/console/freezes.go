@@ -16,8 +16,8 @@ import (
 )
 
 // freezePermissionMessage describes who may freeze and unfreeze.
-const freezePermissionMessage = "this action requires the operator role, or the account-manager role for all " +
-	"selected accounts"
+const freezePermissionMessage = "this action requires the operator role, or the team-manager or " +
+	"account-manager role for all selected accounts"
 
 // freezesPage is the template data for the list of freezes.
 type freezesPage struct {

@@ -29,8 +29,8 @@ type AccessDecision struct {
 const (
 	OperatorRequiredMessage          = "this action requires the operator role"
 	operatorOrManagerRequiredMessage = "this action requires the operator or account-manager role"
-	TokenPermissionMessage           = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
-	GroupPermissionMessage           = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
+	TokenPermissionMessage           = "this action requires the operator role, or the team-manager or account-manager role for all accounts of the enrollment token"
+	GroupPermissionMessage           = "this action requires the operator role, or the team-manager or account-manager role for the group name and all member accounts"
 )
 
 // classifyRequest returns the change that a request makes. It returns nil for a read-only request, which needs no
@@ -41,7 +41,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 			Action:             action,
 			Target:             name,
 			Allowed:            caller.CanManage(name),
-			RequiredPermission: fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
+			RequiredPermission: fmt.Sprintf("account %q: this action requires the operator role, or the team-manager or account-manager role for the account", name),
 		}
 	}
 	// This checks only the permission on the group's name. The caller also needs permission on the group's members,
@@ -91,7 +91,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 		}
 		if m.GetRole() == "" {
 			c.Allowed, c.RequiredPermission = caller.CanGrant(m.GetAccounts()),
-				"this action requires the operator role, or the account-manager role for all selected accounts"
+				"this action requires the operator role, or the team-manager or account-manager role for all selected accounts"
 		}
 		return c
 	case *adminv1.RevokeTokenRequest:
@@ -104,7 +104,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 			Target:             m.GetPattern(),
 			Detail:             "mode=" + m.GetMode(),
 			Allowed:            caller.CanGrant([]string{m.GetPattern()}),
-			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
+			RequiredPermission: "this action requires the operator role, or the team-manager or account-manager role for all selected accounts",
 		}
 	case *adminv1.FreezeAccountsRequest:
 		return &AccessDecision{
@@ -113,14 +113,14 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 			Detail: fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339),
 				m.GetReason()),
 			Allowed:            caller.CanGrant(m.GetPatterns()),
-			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
+			RequiredPermission: "this action requires the operator role, or the team-manager or account-manager role for all selected accounts",
 		}
 	case *adminv1.UnfreezeAccountsRequest:
 		return &AccessDecision{
 			Action:             "account.unfreeze",
 			Target:             strings.Join(m.GetPatterns(), ","),
 			Allowed:            caller.CanGrant(m.GetPatterns()),
-			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
+			RequiredPermission: "this action requires the operator role, or the team-manager or account-manager role for all selected accounts",
 		}
 	case *adminv1.SetGroupRequest:
 		var g struct {
@@ -181,7 +181,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 			Target:             strings.Join(list, ","),
 			Detail:             markDryRun("", m.GetDryRun()),
 			Allowed:            caller.CanGrant(list),
-			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
+			RequiredPermission: "this action requires the operator role, or the team-manager or account-manager role for all selected accounts",
 		}
 	case *adminv1.ChangeDynamicAccountsRequest:
 		return &AccessDecision{
@@ -189,7 +189,7 @@ func classifyRequest(caller Caller, procedure string, message any) *AccessDecisi
 			Target:             strings.Join(m.GetNames(), ","),
 			Detail:             markDryRun(m.GetChange(), m.GetDryRun()),
 			Allowed:            caller.CanGrant(m.GetNames()),
-			RequiredPermission: "this action requires the operator role, or the account-manager role for all selected accounts",
+			RequiredPermission: "this action requires the operator role, or the team-manager or account-manager role for all selected accounts",
 		}
 	case *adminv1.ApplyMigrationRequest:
 		patterns := m.GetScope().GetAccounts()

@@ -159,7 +159,7 @@ func (d *DynamicAccountsHandler) CheckPermission(ctx context.Context, action, na
 	if name == "" || admin.CallerFromContext(ctx).CanManage(name) {
 		return nil
 	}
-	err := fmt.Errorf("account %q: this action requires the operator role, or the account-manager role for the account", name)
+	err := fmt.Errorf("account %q: this action requires the operator role, or the team-manager or account-manager role for the account", name)
 	d.Audit.Record(ctx, &admin.AccessDecision{Action: action, Target: name}, err)
 	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
 }
