@@ -76,7 +76,9 @@ func (u *launcher) startFiat(ctx context.Context) error {
 			"igor":        disabledEndpoint(),
 		},
 		"auth.group-membership": map[string]any{"service": "file", "file.path": e.rolesFile()},
-		"fiat":                  map[string]any{"admin.roles": []string{AdminRole}, "account.manager.roles": []string{AdminRole}},
+		"fiat": map[string]any{
+			"admin.roles": []string{AdminRole}, "account.manager.roles": []string{AdminRole},
+		},
 		// The defaults are as short as 50 ms, and Fiat exits if its first read times out on a busy machine.
 		"fiat.redis.repository": map[string]any{
 			"checkLastModifiedTimeout": "10s", "getPermissionTimeout": "10s", "getUserResourceTimeout": "10s",

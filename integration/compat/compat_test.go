@@ -57,7 +57,9 @@ func TestUpgrade_WithClouddriver(t *testing.T) {
 		t.Run("clouddriver-"+clouddriver, func(t *testing.T) {
 			testenv.RequireClouddriver(t, clouddriver)
 			for _, r := range readReleases(t) {
-				t.Run(r.version, func(t *testing.T) { upgradeAndRollBack(t, r, clouddriver, testenv.DefaultDatabase()) })
+				t.Run(r.version, func(t *testing.T) {
+					upgradeAndRollBack(t, r, clouddriver, testenv.DefaultDatabase())
+				})
 			}
 		})
 	}

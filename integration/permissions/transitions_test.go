@@ -51,7 +51,7 @@ func (f *fixture) expectNoAccessToProd(transition func()) {
 				}
 				return context.Canceled
 			})
-			t.Logf("%s: %d attempts, of which %d were denied for a member", name, attempts, deniedByBridge)
+			t.Logf("%s: %d attempts, of which %d named the member that was denied", name, attempts, deniedByBridge)
 		})
 	}
 	for name, client := range map[string]*testenv.REST{"Clouddriver": developer, "Gate": f.Gate.REST(f.gateUser())} {

@@ -14,8 +14,8 @@ import (
 
 // Approve allows an agent to replace a built-in account. It returns the reason if that is not possible. stated lists
 // the permissions that the replacement may add. current is the agent's stored declaration, or nil.
-func (x *Index) Approve(ctx context.Context, name string, stated permission.Set, current *linkv1.Account) (reason string,
-	err error) {
+func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
+	current *linkv1.Account) (reason string, err error) {
 	found, err := x.find(ctx, name)
 	if err != nil {
 		return "", err
