@@ -204,8 +204,9 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) memberResult {
 	}
 	if !interrupted || r.newerChange(d.change) != "" {
 		d.objection = "was left behind when its owner was deleted"
-	} else if r.checkAgent(ctx).Reason != "" {
-		d.objection = "needs an agent of 0.3.0 or later to be deleted safely"
+	} else if kept := r.checkAgent(ctx); kept.Reason != "" {
+		return memberResult{err: fmt.Errorf("the rollout's version is deleted, but its dependents may remain: %s",
+			kept.Reason)}
 	}
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
 }

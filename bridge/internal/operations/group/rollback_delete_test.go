@@ -246,6 +246,20 @@ func TestRollBack_RetriesFailedDeleteOfDependent(t *testing.T) {
 	})
 }
 
+func TestRollBack_StaysIncompleteIfOldAgentResumesDeletion(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployWithPod(t)
+		w.beforeDelete("web-h", func() { w.forbidDeletes("Pod") })
+		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete")
+		w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.DeletePreconditions - 1}
+		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete", "upgrade the agent")
+		w.expectCanaryObjects(t, webPodKey)
+		w.clusters[canaryMember].capabilities = []link.Capability{link.Current}
+		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		w.expectCanaryObjects(t)
+	})
+}
+
 func TestRollBack_DeletesDependentsAfterCrashAtEveryCall(t *testing.T) {
 	for call, crashed := 1, true; crashed && !t.Failed(); call++ {
 		withFixture(t, func(t *testing.T, w *fixture) {
