@@ -112,7 +112,9 @@ func TestBuiltInNames_ReportSurvivesRestart(t *testing.T) {
 	expectNameRejected(t, b, "Pröd")
 	awaitPluginAccounts(b, "shop-1?")
 	expectAdminResponse(t, b, "ListGroups", "{}", http.StatusOK, "a built-in account has the same name")
-	for name, want := range map[string]string{"cloud": "(aws)", "PROD": usedByBuiltIn, "typo": "no built-in account"} {
+	for name, want := range map[string]string{
+		"cloud": "(aws) cannot be replaced", "PROD": "allow-replacement prod", "typo": "no built-in account",
+	} {
 		expectAdminResponse(t, b, "AllowReplacement", `{"name":"`+name+`"}`, http.StatusBadRequest, want)
 	}
 }

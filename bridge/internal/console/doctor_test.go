@@ -33,7 +33,8 @@ func TestDoctor_ReportsAccountsThatNeverConnected(t *testing.T) {
 		return strings.Count(list, `"disconnected"`) == 2 && strings.Contains(list, `"refused"`)
 	})
 	_, findings := f.Post(service+"Diagnose", "{}")
-	expectText(t, findings, "no agent is connected for rejected, unassigned,")
+	expectText(t, findings, "no agent is connected for unassigned,")
+	expectText(t, findings, "the bridge rejected an agent's declaration of rejected;")
 }
 
 func TestDoctor_ReportsFailingPollsOnce(t *testing.T) {

@@ -73,6 +73,8 @@ type Target struct {
 	UnlistedResources map[string][]string
 	// AccountsWithoutAgent are the names of the accounts that no agent serves.
 	AccountsWithoutAgent []string
+	// RejectedAccounts are the names that exist only in an agent's rejected declaration.
+	RejectedAccounts []string
 	// FrozenAccounts and PausedAccounts are the names of the accounts that reject changes, and that are not cached.
 	FrozenAccounts, PausedAccounts []string
 	// CanRollBackCA is true between the activation of a new CA and the retirement of the previous CA.

@@ -114,7 +114,8 @@ func fleetChecks() []check {
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
 			return slices.Concat(checkAccountList(env), checkPolls(env), checkAccountHealth(env),
-				checkUnservedAccounts(env), checkUnlistedResources(env), checkSuspendedAccounts(env))
+				checkUnservedAccounts(env), checkRejectedAccounts(env), checkUnlistedResources(env),
+				checkSuspendedAccounts(env))
 		}},
 	}
 }
@@ -149,6 +150,17 @@ func checkUnservedAccounts(env *checkInput) []Finding {
 	}
 	return warningFinding("no agent is connected for "+summarizeNames(names)+
 		", so deployments fail and Spinnaker shows the last known state", fix)
+}
+
+// checkRejectedAccounts reports the rejected declarations. Deployments to such a name can succeed in another cluster.
+func checkRejectedAccounts(env *checkInput) []Finding {
+	if len(env.RejectedAccounts) == 0 {
+		return nil
+	}
+	names := slices.Sorted(slices.Values(env.RejectedAccounts))
+	return warningFinding("the bridge rejected an agent's declaration of "+summarizeNames(names)+
+		"; deployments go to the built-in account or group of that name, or fail if there is none",
+		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))
 }
 
 // checkUnlistedResources reports the healthy accounts that cannot list some kinds. The finding is only a warning,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/permission"
+	"github.com/fairlead/fairlead/internal/shell"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -20,9 +21,8 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 	if err != nil {
 		return "", err
 	}
-	if len(found) == 0 {
-		return fmt.Sprintf("no built-in account is named %q; check the name, and that Clouddriver runs with a "+
-			"current plugin", name), nil
+	if reason := notReplaceableReason(name, found); reason != "" {
+		return reason, nil
 	}
 	text, err := json.Marshal(stated)
 	if err != nil {
@@ -40,6 +40,21 @@ func (x *Index) Approve(ctx context.Context, name string, stated permission.Set,
 		return "", err
 	}
 	return "", x.cacheClaim(ctx, claim.ClaimKey, claim.Reason)
+}
+
+// notReplaceableReason returns why an account with this name can replace none of the found accounts, or "".
+func notReplaceableReason(name string, found []Account) string {
+	switch {
+	case len(found) == 0:
+		return fmt.Sprintf("no built-in account is named %q; check the name, and that Clouddriver runs with a "+
+			"current plugin", name)
+	case slices.ContainsFunc(found, func(a Account) bool { return a.isReplaceableBy(name) }):
+		return ""
+	case found[0].Provider != kubernetes:
+		return fmt.Sprintf("%s cannot be replaced, because agents serve only Kubernetes accounts", found[0])
+	}
+	return fmt.Sprintf(`name: %q must match %s exactly; run "fairlead account allow-replacement %s"`, name, found[0],
+		shell.Quote(found[0].Name))
 }
 
 // RetainClaim keeps the claim of an account that is being released, so that a user can resume the account.

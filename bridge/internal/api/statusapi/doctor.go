@@ -93,6 +93,10 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
 	for _, a := range list.Msg.GetAccounts() {
 		name := a.GetName()
+		if a.GetState() == "refused" {
+			target.RejectedAccounts = append(target.RejectedAccounts, name)
+			continue
+		}
 		switch accounthealth.ForAccount(a) {
 		case accounthealth.Disconnected:
 			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)

@@ -148,7 +148,8 @@ func removeDeclaredAccount(o *cmdutil.Options, c *cobra.Command, name string) er
 		return err
 	}
 	return o.Print(c.OutOrStdout(), response, func(w io.Writer) {
-		fmt.Fprintf(w, "Removed account %s%s. An agent that still declares the account will add it again.\n",
+		fmt.Fprintf(w, "Removed account %s%s.\nIf it replaced a built-in account, pipelines use the built-in "+
+			"account again. Otherwise, an agent that still declares the account will add it again.\n",
 			name, describeDeletedRows(o, c, response.GetRowsDeleted()))
 	})
 }

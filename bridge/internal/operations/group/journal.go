@@ -30,7 +30,7 @@ const (
 const stateInterrupted = "interrupted"
 
 // interruptedReason explains why such a rollout did not succeed.
-const interruptedReason = "its bridge or Clouddriver stopped, and nothing resumed the rollout"
+const interruptedReason = "its bridge, Clouddriver or Fiat stopped, and nothing resumed the rollout"
 
 // Journal stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts. It is
 // implemented by store.Store.
@@ -116,7 +116,7 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 		}
 		if owned { // Several bridges may find the same rollout. Only the bridge that took it over reports it.
 			g.metrics.recordOutcome(rollout.Stopped)
-			g.Log.Warn("rollout interrupted: its bridge or Clouddriver stopped, and nothing resumed it",
+			g.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
 				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
 				"wavesStarted", c.StartedWaveCount, "user", c.User)
 		}

@@ -139,7 +139,7 @@ func (r *journalRecord) statusReason() string {
 	case r.isUnfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
 	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
-		return fmt.Sprintf("no progress from bridge %s or its Clouddriver for %s", r.row.Bridge,
+		return fmt.Sprintf("no progress from bridge %s, its Clouddriver or Fiat for %s", r.row.Bridge,
 			r.row.HeartbeatAge.Round(time.Second))
 	case r.isUnfinished():
 		return r.state.Reason

@@ -181,8 +181,7 @@ final class GroupOperation implements AtomicOperation<Object> {
         mayHaveStarted |= !(e instanceof BridgeClient.NotStartedException);
         if (disconnectedAt == 0) {
           disconnectedAt = System.nanoTime();
-          log.warn("Fairlead: the rollout to group \"{}\" is waiting for the bridge: {}", group, e.getMessage());
-          logProgress("group " + group + ": waiting for the bridge: " + e.getMessage());
+          logWait(e.getMessage());
         }
         if (!recorded && e instanceof BridgeClient.RejectedException || !awaitRetry(disconnectedAt)) {
           throw bridgeFailure(e.getMessage(), e);
@@ -216,6 +215,12 @@ final class GroupOperation implements AtomicOperation<Object> {
       Thread.currentThread().interrupt();
       return false;
     }
+  }
+
+  private void logWait(String reason) {
+    String service = access.equals(UserAccess.UNKNOWN) && executor.userAccess.isFiatEnabled() ? "Fiat" : "the bridge";
+    log.warn("Fairlead: the rollout to group \"{}\" is waiting for {}: {}", group, service, reason);
+    logProgress("group " + group + ": waiting for " + service + ": " + reason);
   }
 
   private void logProgress(String line) {

@@ -342,6 +342,22 @@ class GroupOperationTest {
   }
 
   @Test
+  void logsThatItWaitsForFiat() {
+    FakeFiat fiat = new FakeFiat();
+    fiat.roles.put("ann", "ops");
+    fiat.connect(executor.userAccess);
+    bridge.rollouts.addAll(List.of((request, out) -> {
+      fiat.roles.clear();
+      frames(RECORDED, SUCCESS).write(request, out);
+    }, FakeBridge.error("unavailable"), frames("{'result':{'error':'aborted'}}")));
+    kubectl("get secret", "");
+    assertEquals("aborted", failureOf(this::deploy));
+    assertEquals(
+        List.of("FAIRLEAD_ROLLOUT group fleet: waiting for Fiat: the user's permissions must be checked again"),
+        taskLog().stream().filter(line -> line.contains("waiting")).collect(Collectors.toList()));
+  }
+
+  @Test
   void failsWithoutRetryIfTheBridgeRejectsTheRollout() {
     bridge.rollouts.addAll(List.of(FakeBridge.error("unavailable"), FakeBridge.error("unimplemented")));
     assertEquals("group fleet: the bridge rejected the request: no (unimplemented); nothing was changed",
