@@ -164,6 +164,11 @@ func TestRBAC_RolesMatchAgentRequests(t *testing.T) {
 	for resource, manifest := range deployableManifests {
 		exerciseWrites(do, resource, manifest)
 	}
+	// A rollback lists and deletes the dependents of the Services and workloads that it removes.
+	for _, resource := range []string{"endpointslices.discovery.k8s.io", "controllerrevisions.apps"} {
+		do(list(resource, "a=b", ""))
+		executor.Run(t.Context(), del(resource, "none", "").op("default"), io.Discard)
+	}
 	for permission := range deploy {
 		if !a.has(permission) && !isUntestable(permission) {
 			t.Errorf("the deploy role grants %q, which the agent never uses", permission)
