@@ -128,7 +128,7 @@ class AgentJobExecutorTest {
     assertEquals("Warning: careful\n", result.getError());
     assertFalse(result.isKilled());
     assertEquals(Map.of("account", "prod", "arguments", List.of("apply", "-o", "json", "-f", "-"), "stdin",
-        "a2luZDogw4Q=", "timeoutMs", 20000),
+        "a2luZDogw4Q=", "timeoutMs", 20000, "access", Map.of()),
         BridgeClient.JSON.convertValue(bridge.requests.get(0), Map.class));
     assertEquals("Bearer the secret", bridge.secrets.get(0));
     executor.runJob(request); // Spinnaker 1.28 and 1.29 reuse the request for retries.

@@ -71,7 +71,8 @@ class OperationInterceptorTest {
     Predicate<String> isAgentAccount = Set.of("fleet", "demo")::contains;
     HoldLimiter limiter = new HoldLimiter(new HoldSettings(false, Duration.ofSeconds(5), 4), System::nanoTime);
     rollouts = new OperationInterceptor(new BridgeClient(bridge.settings()), isAgentAccount, "fleet"::equals,
-        () -> null, new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL));
+        () -> new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO),
+        new TaskHolds(limiter, isAgentAccount, TaskHolds.RECHECK_INTERVAL));
     rollouts.install(controller);
   }
 
