@@ -23,7 +23,8 @@ func TestRollBack_IsIncompleteIfAdoptedPodsWereReplaced(t *testing.T) {
 			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would be incomplete: 2 of 3")
 			status, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{})
 			must.NoError(t, err)
-			expectText(t, status.Rollback.Message(), "rollback incomplete: 2 of 3", "it may still run the rollout's version")
+			expectText(t, status.Rollback.Message(), "rollback incomplete: 2 of 3",
+				"it may still run the rollout's version")
 			const want = "a retry cannot restore shop-00; deploy the version that you want"
 			if got := status.Rollback.NextStep("COMMAND"); got != want {
 				t.Errorf("the next step is %q, want %q", got, want)
