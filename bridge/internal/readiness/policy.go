@@ -47,6 +47,9 @@ type Assessment struct {
 	IsDegraded bool
 	// TimeUntilFailure is the time until fail-after expires for a current cause. It is 0 if there is no such cause.
 	TimeUntilFailure time.Duration
+	// TimeUntilHealthy is positive if the resource is Progressing only because its ready containers have not stayed up
+	// long enough. Callers must read the resource again after that time, because its resourceVersion will not change.
+	TimeUntilHealthy time.Duration
 	// LogLines are the last log lines of a failing container. They must not be stored or logged.
 	LogLines []string
 }

@@ -177,33 +177,45 @@ const (
 	Cause_TYPE_UNBOUND_CLAIM   Cause_Type = 8
 	// A container cannot be created or started for any other reason.
 	Cause_TYPE_CONTAINER_ERROR Cause_Type = 9
+	// A container is ready, but has not stayed up long enough.
+	Cause_TYPE_RECENTLY_STARTED Cause_Type = 10
+	// The kubelet evicted a pod for exceeding its own storage limit.
+	Cause_TYPE_EVICTED Cause_Type = 11
+	// The controller reports that the workload is ready, but the pods could not be read or do not confirm it.
+	Cause_TYPE_UNCONFIRMED Cause_Type = 12
 )
 
 // Enum value maps for Cause_Type.
 var (
 	Cause_Type_name = map[int32]string{
-		0: "TYPE_UNSPECIFIED",
-		1: "TYPE_IMAGE_PULL",
-		2: "TYPE_CRASH_LOOP",
-		3: "TYPE_OUT_OF_MEMORY",
-		4: "TYPE_MISSING_CONFIG",
-		5: "TYPE_UNSCHEDULABLE",
-		6: "TYPE_PROBE_FAILURE",
-		7: "TYPE_CREATION_DENIED",
-		8: "TYPE_UNBOUND_CLAIM",
-		9: "TYPE_CONTAINER_ERROR",
+		0:  "TYPE_UNSPECIFIED",
+		1:  "TYPE_IMAGE_PULL",
+		2:  "TYPE_CRASH_LOOP",
+		3:  "TYPE_OUT_OF_MEMORY",
+		4:  "TYPE_MISSING_CONFIG",
+		5:  "TYPE_UNSCHEDULABLE",
+		6:  "TYPE_PROBE_FAILURE",
+		7:  "TYPE_CREATION_DENIED",
+		8:  "TYPE_UNBOUND_CLAIM",
+		9:  "TYPE_CONTAINER_ERROR",
+		10: "TYPE_RECENTLY_STARTED",
+		11: "TYPE_EVICTED",
+		12: "TYPE_UNCONFIRMED",
 	}
 	Cause_Type_value = map[string]int32{
-		"TYPE_UNSPECIFIED":     0,
-		"TYPE_IMAGE_PULL":      1,
-		"TYPE_CRASH_LOOP":      2,
-		"TYPE_OUT_OF_MEMORY":   3,
-		"TYPE_MISSING_CONFIG":  4,
-		"TYPE_UNSCHEDULABLE":   5,
-		"TYPE_PROBE_FAILURE":   6,
-		"TYPE_CREATION_DENIED": 7,
-		"TYPE_UNBOUND_CLAIM":   8,
-		"TYPE_CONTAINER_ERROR": 9,
+		"TYPE_UNSPECIFIED":      0,
+		"TYPE_IMAGE_PULL":       1,
+		"TYPE_CRASH_LOOP":       2,
+		"TYPE_OUT_OF_MEMORY":    3,
+		"TYPE_MISSING_CONFIG":   4,
+		"TYPE_UNSCHEDULABLE":    5,
+		"TYPE_PROBE_FAILURE":    6,
+		"TYPE_CREATION_DENIED":  7,
+		"TYPE_UNBOUND_CLAIM":    8,
+		"TYPE_CONTAINER_ERROR":  9,
+		"TYPE_RECENTLY_STARTED": 10,
+		"TYPE_EVICTED":          11,
+		"TYPE_UNCONFIRMED":      12,
 	}
 )
 
@@ -4748,11 +4760,17 @@ type Outcome struct {
 	// The state is NOT_STARTED because the process is shutting down or does not serve the account. The caller waits for
 	// another agent as long as it would if none were connected.
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
-	// For a Get with diagnose, why the workload is not healthy. The most serious cause is first.
+	// For a Get with diagnose, why the workload is not healthy. The most serious cause is first. A workload that has a
+	// cause is not healthy even if its controller reports that it is ready. Agents of 0.3.0 and earlier report no causes
+	// for such a workload, and bridges of those versions ignore them.
 	Causes []*Cause `protobuf:"bytes,11,rep,name=causes,proto3" json:"causes,omitempty"`
 	// For an Apply or a Create, the number of resources that the API server created rather than updated. Agents of 0.3.0
 	// and earlier never set this field.
-	CreatedCount  *uint32 `protobuf:"varint,12,opt,name=created_count,json=createdCount,proto3,oneof" json:"created_count,omitempty"`
+	CreatedCount *uint32 `protobuf:"varint,12,opt,name=created_count,json=createdCount,proto3,oneof" json:"created_count,omitempty"`
+	// For a Get with diagnose of a built-in workload, healthy or not, the sum of the restart counts of the containers and
+	// native sidecars in its pods that are not being deleted. For a Deployment, these are the pods of the current
+	// ReplicaSet. Unset if the agent did not read all pods. Agents of 0.3.0 and earlier never set this field.
+	RestartCount  *uint64 `protobuf:"varint,13,opt,name=restart_count,json=restartCount,proto3,oneof" json:"restart_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4871,6 +4889,13 @@ func (x *Outcome) GetCreatedCount() uint32 {
 	return 0
 }
 
+func (x *Outcome) GetRestartCount() uint64 {
+	if x != nil && x.RestartCount != nil {
+		return *x.RestartCount
+	}
+	return 0
+}
+
 // Cause is one reason why pods of a workload's current revision are not ready. Pods with the same reason share a Cause.
 type Cause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4890,7 +4915,9 @@ type Cause struct {
 	// cause never fails a stage.
 	Transient bool `protobuf:"varint,7,opt,name=transient,proto3" json:"transient,omitempty"`
 	// The container's last log lines, if Get.log_lines requested them. They must not be stored or logged.
-	LogLines      []string `protobuf:"bytes,8,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	LogLines []string `protobuf:"bytes,8,rep,name=log_lines,json=logLines,proto3" json:"log_lines,omitempty"`
+	// If the affected containers are ready, how much longer they must stay up for the cause to end. Otherwise zero.
+	ResolvesInMs  uint64 `protobuf:"varint,9,opt,name=resolves_in_ms,json=resolvesInMs,proto3" json:"resolves_in_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4979,6 +5006,13 @@ func (x *Cause) GetLogLines() []string {
 		return x.LogLines
 	}
 	return nil
+}
+
+func (x *Cause) GetResolvesInMs() uint64 {
+	if x != nil {
+		return x.ResolvesInMs
+	}
+	return 0
 }
 
 // Effect is an action on one resource.
@@ -7051,7 +7085,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x05frame\"4\n" +
 	"\x06Output\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xd8\x04\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\x94\x05\n" +
 	"\aOutcome\x125\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1f.fairlead.link.v1.Outcome.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x125\n" +
@@ -7066,7 +7100,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\aleaving\x18\n" +
 	" \x01(\bR\aleaving\x12/\n" +
 	"\x06causes\x18\v \x03(\v2\x17.fairlead.link.v1.CauseR\x06causes\x12(\n" +
-	"\rcreated_count\x18\f \x01(\rH\x00R\fcreatedCount\x88\x01\x01\"\x84\x01\n" +
+	"\rcreated_count\x18\f \x01(\rH\x00R\fcreatedCount\x88\x01\x01\x12(\n" +
+	"\rrestart_count\x18\r \x01(\x04H\x01R\frestartCount\x88\x01\x01\"\x84\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -7075,7 +7110,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x11STATE_RESULT_LOST\x10\x03\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x04\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\x05B\x10\n" +
-	"\x0e_created_count\"\xe8\x03\n" +
+	"\x0e_created_countB\x10\n" +
+	"\x0e_restart_count\"\xd1\x04\n" +
 	"\x05Cause\x120\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1c.fairlead.link.v1.Cause.TypeR\x04type\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x1b\n" +
@@ -7084,7 +7120,8 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\amessage\x18\x05 \x01(\tR\amessage\x12\x15\n" +
 	"\x06age_ms\x18\x06 \x01(\x04R\x05ageMs\x12\x1c\n" +
 	"\ttransient\x18\a \x01(\bR\ttransient\x12\x1b\n" +
-	"\tlog_lines\x18\b \x03(\tR\blogLines\"\xf3\x01\n" +
+	"\tlog_lines\x18\b \x03(\tR\blogLines\x12$\n" +
+	"\x0eresolves_in_ms\x18\t \x01(\x04R\fresolvesInMs\"\xb6\x02\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fTYPE_IMAGE_PULL\x10\x01\x12\x13\n" +
@@ -7095,7 +7132,11 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x12TYPE_PROBE_FAILURE\x10\x06\x12\x18\n" +
 	"\x14TYPE_CREATION_DENIED\x10\a\x12\x16\n" +
 	"\x12TYPE_UNBOUND_CLAIM\x10\b\x12\x18\n" +
-	"\x14TYPE_CONTAINER_ERROR\x10\t\"j\n" +
+	"\x14TYPE_CONTAINER_ERROR\x10\t\x12\x19\n" +
+	"\x15TYPE_RECENTLY_STARTED\x10\n" +
+	"\x12\x10\n" +
+	"\fTYPE_EVICTED\x10\v\x12\x14\n" +
+	"\x10TYPE_UNCONFIRMED\x10\f\"j\n" +
 	"\x06Effect\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
