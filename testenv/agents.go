@@ -20,7 +20,8 @@ func (e *Env) JoinAgent(ctx context.Context, cluster int, account string, permis
 	if err != nil {
 		return 0, err
 	}
-	kubeconfig, err := serviceAccountKubeconfig(ctx, e.Clusters[cluster].Kubeconfig, "fairlead-agent")
+	kubeconfig, err := serviceAccountKubeconfig(ctx, e.Clusters[cluster].Kubeconfig, e.Clusters[cluster].Namespace,
+		"fairlead-agent")
 	if err != nil {
 		return 0, err
 	}

@@ -16,7 +16,9 @@ import (
 // stockAccount is an account of Clouddriver's built-in Kubernetes provider.
 type stockAccount struct {
 	name, kubeconfig, kubectl string
-	permissions               Permissions
+	// namespace, if set, is the only namespace of the account. Clouddriver runs kubectl for each one that it caches.
+	namespace   string
+	permissions Permissions
 }
 
 // clouddriverComponent holds the settings that a Clouddriver is started with.
@@ -74,12 +76,16 @@ func (c *clouddriverComponent) config() map[string]any {
 	pools := map[string]any{"default": defaultPool, "tasks": pool()}
 	accounts := []any{}
 	for _, account := range c.stockAccounts {
-		accounts = append(accounts, account.permissions.applyTo(map[string]any{
+		settings := account.permissions.applyTo(map[string]any{
 			"name": account.name, "kubeconfigFile": account.kubeconfig, "kubectlExecutable": account.kubectl,
 			// Both settings cost kubectl calls at startup and are useless here: the account has all permissions, and
 			// there is no metrics server.
 			"checkPermissionsOnStartup": false, "metrics": false,
-		}))
+		})
+		if account.namespace != "" {
+			settings["namespaces"] = []string{account.namespace}
+		}
+		accounts = append(accounts, settings)
 	}
 	disabled := map[string]any{"enabled": false}
 	config := map[string]any{

@@ -77,6 +77,10 @@ type KubeCluster struct {
 	// provider serves with kubectl.
 	Account      string `json:"account"`
 	StockAccount string `json:"stockAccount"`
+	// Namespace is the default namespace of Kubeconfig and of both accounts, and Image is a busybox image that the
+	// cluster can pull. Both are empty except in a NodeCluster.
+	Namespace string `json:"namespace,omitempty"`
+	Image     string `json:"image,omitempty"`
 }
 
 // Bridge describes a running bridge. Admin and Plugin are base URLs, Agents is HOST:PORT, and Metrics is the Prometheus

@@ -228,8 +228,9 @@ func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 	if err := table.StopAll(ctx, grace); err != nil {
 		return err
 	}
+	cleanupErr := deleteNamespaces(ctx, dir)
 	if err := os.Remove(filepath.Join(dir, envFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return errors.Join(cleanupErr, err)
 	}
-	return nil
+	return cleanupErr
 }

@@ -73,7 +73,8 @@ type Options struct {
 	// Cluster is one of ClusterKinds. The default is FullCluster, for tests that depend on a real control plane.
 	Cluster string `json:"cluster,omitempty"`
 	// Kubeconfig, if set, is the admin kubeconfig of an existing cluster to use. The service accounts fairlead-agent
-	// and spinnaker-stock are created in its kube-system namespace and are not removed.
+	// and spinnaker-stock are created in its kube-system namespace and are not removed. With NodeCluster, they are
+	// created in new namespaces, which Down deletes, and the default for tests is KubeconfigVariable.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// WithoutCluster omits the control plane. ConfigureAgent must then supply the agent's accounts and their
 	// kubeconfigs, for example from fakekube.
@@ -190,9 +191,12 @@ func (o *Options) validate() error {
 			return errors.New("cluster type kubeconfig requires KUBECONFIG to be set")
 		}
 	}
+	if o.Cluster == NodeCluster && o.forTest {
+		o.Kubeconfig = cmp.Or(o.Kubeconfig, os.Getenv(KubeconfigVariable))
+	}
 	if o.Kubeconfig != "" {
-		if o.Clusters != 1 {
-			return errors.New("--kubeconfig and --clusters are mutually exclusive")
+		if o.Clusters != 1 && o.Cluster != NodeCluster {
+			return errors.New("--kubeconfig and --clusters are mutually exclusive, except with --cluster node")
 		}
 		if o.Kubeconfig, err = filepath.Abs(o.Kubeconfig); err != nil {
 			return err

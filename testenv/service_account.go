@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -16,8 +17,9 @@ import (
 )
 
 // serviceAccountKubeconfig creates a cluster-admin service account and returns a kubeconfig for it, so that each
-// program that accesses a cluster has separate credentials.
-func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string) ([]byte, error) {
+// program that accesses a cluster has separate credentials. If namespace is set, it contains the service account, owns
+// the role binding, and is the default of the kubeconfig.
+func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, namespace, name string) ([]byte, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", adminKubeconfig)
 	if err != nil {
 		return nil, err
@@ -26,14 +28,24 @@ func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string)
 	if err != nil {
 		return nil, err
 	}
-	meta := metav1.ObjectMeta{Name: name, Namespace: metav1.NamespaceSystem}
+	meta := metav1.ObjectMeta{Name: name, Namespace: cmp.Or(namespace, metav1.NamespaceSystem)}
+	binding := metav1.ObjectMeta{Name: name}
+	if namespace != "" {
+		owner, err := client.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+		if err != nil {
+			return nil, err
+		}
+		binding = metav1.ObjectMeta{Name: namespace + "-" + name, OwnerReferences: []metav1.OwnerReference{
+			{APIVersion: "v1", Kind: "Namespace", Name: namespace, UID: owner.UID},
+		}}
+	}
 	_, err = client.CoreV1().ServiceAccounts(meta.Namespace).Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta},
 		metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return nil, err
 	}
 	_, err = client.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		ObjectMeta: binding,
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: name, Namespace: meta.Namespace}},
 	}, metav1.CreateOptions{})
@@ -48,17 +60,17 @@ func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string)
 	if err != nil {
 		return nil, err
 	}
-	return tokenKubeconfig(config, name, token.Status.Token)
+	return tokenKubeconfig(config, namespace, name, token.Status.Token)
 }
 
 // ServiceAccountKubeconfig creates a cluster-admin service account in kube-system and returns a kubeconfig for it. It
 // is for tests whose accounts need separate credentials.
 func ServiceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string) ([]byte, error) {
-	return serviceAccountKubeconfig(ctx, adminKubeconfig, name)
+	return serviceAccountKubeconfig(ctx, adminKubeconfig, "", name)
 }
 
 // tokenKubeconfig returns a self-contained kubeconfig that authenticates with token.
-func tokenKubeconfig(config *rest.Config, user, token string) ([]byte, error) {
+func tokenKubeconfig(config *rest.Config, namespace, user, token string) ([]byte, error) {
 	if err := rest.LoadTLSFiles(config); err != nil {
 		return nil, err
 	}
@@ -66,12 +78,15 @@ func tokenKubeconfig(config *rest.Config, user, token string) ([]byte, error) {
 	if len(config.CAData) > 0 {
 		cluster["certificate-authority-data"] = config.CAData // encoding/json encodes bytes as base64
 	}
+	current := map[string]any{"cluster": "cluster", "user": user}
+	if namespace != "" {
+		current["namespace"] = namespace
+	}
 	// JSON is valid YAML.
 	return json.MarshalIndent(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": "cluster",
 		"clusters": []any{map[string]any{"name": "cluster", "cluster": cluster}},
 		"users":    []any{map[string]any{"name": user, "user": map[string]any{"token": token}}},
-		"contexts": []any{map[string]any{"name": "cluster", "context": map[string]any{"cluster": "cluster",
-			"user": user}}},
+		"contexts": []any{map[string]any{"name": "cluster", "context": current}},
 	}, "", "  ")
 }

@@ -55,6 +55,9 @@ type launcher struct {
 	progress *progress.Board
 	clusters []*clusterComponent
 
+	// nodeKubeconfig is the path of the admin kubeconfig of a NodeCluster.
+	nodeKubeconfig *future[string]
+
 	database     *database
 	vault        *vaultComponent // nil unless requested
 	mysqlReady   *future[struct{}]
@@ -78,6 +81,8 @@ type clusterComponent struct {
 	plane      *controlPlane
 	kubeconfig string
 	kwokPort   int
+	// namespace is empty unless the cluster is a namespace of a NodeCluster.
+	namespace string
 	// extra reports whether the cluster is one of Options.ExtraClusters.
 	extra bool
 	// prebuilt reports whether the control plane consists of released binaries.
@@ -95,6 +100,7 @@ func newLauncher(options Options) (*launcher, error) {
 		kubectl:    newFuture[string](),
 		front50URL: newFuture[string](),
 
+		nodeKubeconfig:  newFuture[string](),
 		cacheRedisReady: newFuture[struct{}](),
 		env: &Env{
 			dir:            options.Dir,
@@ -219,11 +225,14 @@ func (u *launcher) addCluster(n int) error {
 		kwokPort: ports[0], agentPorts: ports[1:],
 		apiReady: newFuture[struct{}](), stockKubeconfig: newFuture[string](),
 	}
-	if u.options.Kubeconfig != "" && !extra {
+	var image string
+	if u.clusterKind(c) == NodeCluster {
+		c.plane, c.namespace, image = nil, uniqueNamespace(name), u.options.busyboxImage()
+	} else if u.options.Kubeconfig != "" && !extra {
 		c.plane, c.kubeconfig = nil, u.options.Kubeconfig
 	}
 	u.clusters = append(u.clusters, c)
-	info := KubeCluster{Name: name, Kubeconfig: c.kubeconfig}
+	info := KubeCluster{Name: name, Kubeconfig: c.kubeconfig, Namespace: c.namespace, Image: image}
 	if u.options.Stock && !extra {
 		info.StockAccount = name + "-stock"
 	}
@@ -271,6 +280,9 @@ func (u *launcher) run(outer context.Context) error {
 	}
 	if u.vault != nil {
 		launch("vault", u.startVault)
+	}
+	if u.options.Cluster == NodeCluster && !u.options.WithoutCluster {
+		launch("node", u.startNode)
 	}
 	for _, c := range u.clusters {
 		if !u.options.WithoutCluster {
@@ -393,7 +405,7 @@ func (u *launcher) populate(ctx context.Context, c *clusterComponent) error {
 }
 
 func (u *launcher) createStockKubeconfig(ctx context.Context, c *clusterComponent) error {
-	kubeconfig, err := serviceAccountKubeconfig(ctx, c.kubeconfig, "spinnaker-stock")
+	kubeconfig, err := serviceAccountKubeconfig(ctx, c.kubeconfig, c.namespace, "spinnaker-stock")
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,9 @@ const (
 	EmbeddedCluster = prepare.Embedded
 	// FullCluster is the etcd, API server, controllers and scheduler of a Kubernetes release, with simulated nodes.
 	FullCluster = prepare.Full
+	// NodeCluster runs real containers, on a local node or in the cluster of Options.Kubeconfig. All clusters of the
+	// environment share it, and each has its own default namespace.
+	NodeCluster = prepare.Node
 	// DockerCluster is a k3s control plane in a container, with simulated nodes.
 	DockerCluster = prepare.Docker
 	// ExistingCluster is the cluster that KUBECONFIG refers to.
@@ -47,7 +50,16 @@ func (u *launcher) clusterKind(c *clusterComponent) string {
 
 func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error {
 	name := processName("kube", c.index)
-	if c.plane == nil {
+	if c.namespace != "" {
+		kubeconfig, err := u.nodeKubeconfig.get(ctx)
+		if err != nil {
+			return err
+		}
+		if err := u.createNamespace(ctx, c, kubeconfig); err != nil {
+			return err
+		}
+		u.progress.Finish(name, "cluster %s is namespace %s", c.name, c.namespace)
+	} else if c.plane == nil {
 		u.progress.Update(name, "checking the cluster")
 		if err := probe(ctx, kubeProbePrefix+c.kubeconfig); err != nil {
 			return fmt.Errorf("the cluster of %s: %w", c.kubeconfig, err)

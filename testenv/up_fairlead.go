@@ -82,7 +82,7 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 		if _, err := c.apiReady.get(ctx); err != nil {
 			return err
 		}
-		if kubeconfig, err = serviceAccountKubeconfig(ctx, c.kubeconfig, "fairlead-agent"); err != nil {
+		if kubeconfig, err = serviceAccountKubeconfig(ctx, c.kubeconfig, c.namespace, "fairlead-agent"); err != nil {
 			return err
 		}
 	}
@@ -211,7 +211,8 @@ func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverCompo
 			return err
 		}
 		c.stockAccounts = append(c.stockAccounts, stockAccount{name: cluster.name + "-stock", kubeconfig: kubeconfig,
-			kubectl: kubectl, permissions: u.options.accountPermissions(cluster.name + "-stock")})
+			kubectl: kubectl, namespace: cluster.namespace,
+			permissions: u.options.accountPermissions(cluster.name + "-stock")})
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func upCommand(dir *string) *cobra.Command {
 	flags.StringVar(&options.Cluster, "cluster", testenv.FullCluster,
 		"cluster type: "+strings.Join(testenv.ClusterKinds(), ", "))
 	flags.StringVar(&options.Kubeconfig, "kubeconfig", "",
-		"admin kubeconfig of an existing cluster; creates two service accounts that are not removed")
+		"admin kubeconfig of an existing cluster; except with --cluster node, leaves two service accounts in it")
 	flags.BoolVar(&options.WithoutFairlead, "without-fairlead", false,
 		"run an unmodified Clouddriver without bridge, agents or plugin")
 	flags.StringVar(&vault, "vault", "",

@@ -18,6 +18,8 @@ const (
 	Fastest = "fastest"
 	// Full is a local control plane with etcd, API server, controllers and scheduler. kwok simulates its nodes.
 	Full = "full"
+	// Node is a control plane with one real node.
+	Node = "node"
 	// Docker is k3s in a container.
 	Docker = "docker"
 	// Embedded is an in-memory API server with controllers.
@@ -39,7 +41,7 @@ func K3sImage() string {
 const pullTimeout = 3 * time.Minute
 
 // Kinds returns the cluster kinds that a user can choose from.
-func Kinds() []string { return []string{Fastest, Embedded, Full, Docker, Existing} }
+func Kinds() []string { return []string{Fastest, Embedded, Full, Node, Docker, Existing} }
 
 // PullImage pulls the k3s image unless it is already present. It returns an error if Docker is unavailable.
 func PullImage(ctx context.Context, onProgress func(text string)) error {
@@ -83,7 +85,7 @@ func hasImage(ctx context.Context) bool {
 // present, else to Embedded. It returns other valid kinds unchanged.
 func ChooseCluster(ctx context.Context, cache *build.Cache, kind string) (string, error) {
 	switch kind {
-	case Embedded, Full, Existing:
+	case Embedded, Full, Node, Existing:
 		return kind, nil
 	case Docker:
 		return kind, checkDocker(ctx)
