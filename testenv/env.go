@@ -43,6 +43,8 @@ type Env struct {
 	ClusterKind string   `json:"clusterKind,omitempty"`
 	Bridges     []Bridge `json:"bridges"`
 	Agents      []Agent  `json:"agents"`
+	// Node is nil unless the environment started a real node.
+	Node *Node `json:"node,omitempty"`
 	// Network is nil unless Options.Network is set.
 	Network *Network `json:"network,omitempty"`
 	// Kubectl is the path of the kubectl binary.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/testenv/internal/process"
+	"github.com/fairlead/fairlead/testenv/internal/sandbox"
 	"github.com/fairlead/fairlead/testenv/wallclock"
 )
 
@@ -228,7 +229,7 @@ func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 	if err := table.StopAll(ctx, grace); err != nil {
 		return err
 	}
-	cleanupErr := deleteNamespaces(ctx, dir)
+	cleanupErr := errors.Join(deleteNamespaces(ctx, dir), sandbox.Clean(filepath.Join(dir, nodeName)))
 	if err := os.Remove(filepath.Join(dir, envFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(cleanupErr, err)
 	}

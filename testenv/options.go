@@ -231,7 +231,8 @@ func (o *Options) validate() error {
 // isEnvEntry reports whether name is a file or directory that an environment creates.
 func isEnvEntry(name string) bool {
 	switch name {
-	case envFile, processesDir, "mysql", "vault", "clouddriver", "redis", cacheRedisName, "logs", "kubectl", lockFile:
+	case envFile, processesDir, "mysql", "vault", "clouddriver", "redis", cacheRedisName, "logs", "kubectl", lockFile,
+		nodeName:
 		return true
 	}
 	return strings.HasPrefix(name, "cluster-") || strings.HasPrefix(name, "clouddriver-") ||

@@ -125,6 +125,9 @@ func newLauncher(options Options) (*launcher, error) {
 		return nil, err
 	}
 	u.env.MySQL.DSN = u.database.dsn(adminUser)
+	if u.env.Node, err = newNode(options); err != nil {
+		return nil, err
+	}
 	if options.Vault {
 		if u.vault, err = newVaultComponent(u.file("vault"), u.logPath("vault"), options.VaultContainer); err != nil {
 			return nil, err
@@ -227,7 +230,7 @@ func (u *launcher) addCluster(n int) error {
 	}
 	var image string
 	if u.clusterKind(c) == NodeCluster {
-		c.plane, c.namespace, image = nil, uniqueNamespace(name), u.options.busyboxImage()
+		c.plane, c.namespace, image = nil, uniqueNamespace(name), u.busyboxImage()
 	} else if u.options.Kubeconfig != "" && !extra {
 		c.plane, c.kubeconfig = nil, u.options.Kubeconfig
 	}
@@ -282,7 +285,7 @@ func (u *launcher) run(outer context.Context) error {
 		launch("vault", u.startVault)
 	}
 	if u.options.Cluster == NodeCluster && !u.options.WithoutCluster {
-		launch("node", u.startNode)
+		launch("node", u.provideNode)
 	}
 	for _, c := range u.clusters {
 		if !u.options.WithoutCluster {

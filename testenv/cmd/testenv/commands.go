@@ -134,6 +134,9 @@ func printEndpoints(out io.Writer, env *testenv.Env) {
 	if env.Vault != nil {
 		row("Vault", env.Vault.URL+", "+env.Vault.TLSURL+" (token in "+env.Vault.TokenFile+")")
 	}
+	if env.Node != nil {
+		row("registry", env.Node.Registry+" (has "+env.Clusters[0].Image+")")
+	}
 	for _, bridge := range env.Bridges {
 		row("bridge", bridge.Admin+" (admin), "+bridge.Agents+" (agents)")
 	}

@@ -28,10 +28,7 @@ func (c *Cache) ControlPlane(ctx context.Context) (ControlPlane, error) {
 		kube, err := c.Go(ctx, Kube())
 		return ControlPlane{Command: []string{kube, "plane"}}, err
 	}
-	launcher, err := c.Go(ctx, Program{
-		Name: "kube-launcher", Module: "testenv/kube", Package: "./launcher",
-		Sources: []string{"launcher", "plane", "go.mod", "go.sum"},
-	})
+	launcher, err := c.Go(ctx, kubeLauncher())
 	return ControlPlane{Command: []string{launcher, components}, Prebuilt: true}, err
 }
 
@@ -41,11 +38,22 @@ func (c *Cache) prebuiltComponents(ctx context.Context) (string, error) {
 	case "", "source":
 		return "", nil
 	case "prebuilt":
-		return c.findPrebuilt(ctx, prebuiltPackage{
-			name: "kubernetes-server", version: "1.34.3", versionLimit: "1.38.0",
-			programs: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"},
-		})
+		return c.findPrebuilt(ctx, kubernetesServer())
 	default:
 		return "", fmt.Errorf("invalid %s %q: set it to source or prebuilt", ControlPlaneVariable, value)
+	}
+}
+
+func kubeLauncher() Program {
+	return Program{
+		Name: "kube-launcher", Module: "testenv/kube", Package: "./launcher",
+		Sources: []string{"launcher", "plane", "go.mod", "go.sum"},
+	}
+}
+
+func kubernetesServer() prebuiltPackage {
+	return prebuiltPackage{
+		name: "kubernetes-server", version: "1.34.3", versionLimit: "1.38.0",
+		programs: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"},
 	}
 }

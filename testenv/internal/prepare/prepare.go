@@ -43,6 +43,7 @@ func Gate() []Part {
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.Kubectl(),
 			build.FastKubectl(), build.Embedded()}},
 		compilePart("control-plane", (*build.Cache).ControlPlane),
+		compilePart("node", (*build.Cache).Node),
 		compilePart("vault", (*build.Cache).VaultProgram),
 		compilePart("tools", (*build.Cache).Tools),
 		toolPart("mariadb", build.MariaDB()),

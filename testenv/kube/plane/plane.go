@@ -24,6 +24,7 @@ type plane struct {
 	command                      Command
 	dir                          string
 	port, etcdPort, etcdPeerPort int
+	nodeIP                       string
 }
 
 func (p plane) file(name string) string { return filepath.Join(p.dir, name) }
@@ -67,7 +68,7 @@ func (p plane) run(ctx context.Context) error {
 		}
 	}()
 
-	if err := start("apiserver", p.apiserverFlags()...); err != nil {
+	if err := start("apiserver", append(p.apiserverFlags(), p.networkFlags()...)...); err != nil {
 		return err
 	}
 	if err := p.await(ctx, id, ended, "/readyz"); err != nil {
@@ -131,10 +132,6 @@ func (p plane) startEtcd(ctx context.Context) (*embed.Etcd, error) {
 func (p plane) apiserverFlags() []string {
 	return []string{
 		"--etcd-servers=http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(p.etcdPort)),
-		"--bind-address=127.0.0.1",
-		// Without it the API server looks for a default route, which a sandbox may not have.
-		"--advertise-address=127.0.0.1",
-		"--endpoint-reconciler-type=none",
 		"--secure-port=" + strconv.Itoa(p.port),
 		"--tls-cert-file=" + p.file("apiserver.crt"),
 		"--tls-private-key-file=" + p.file("apiserver.key"),
@@ -150,12 +147,27 @@ func (p plane) apiserverFlags() []string {
 	}
 }
 
+// networkFlags returns the flags that connect the API server to its clients and nodes. Without an advertised address,
+// it would look for a default route, which a sandbox may not have.
+func (p plane) networkFlags() []string {
+	if p.nodeIP == "" {
+		return []string{"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"}
+	}
+	return []string{
+		"--advertise-address=" + p.nodeIP,
+		"--kubelet-preferred-address-types=InternalIP",
+		"--kubelet-client-certificate=" + p.file("apiserver.crt"),
+		"--kubelet-client-key=" + p.file("apiserver.key"),
+	}
+}
+
 func (p plane) controllerFlags() []string {
 	return []string{
 		"--kubeconfig=" + p.file("internal.conf"),
 		"--service-account-private-key-file=" + p.file("sa.key"),
 		"--root-ca-file=" + p.file("ca.crt"),
 		"--leader-elect=false",
+		"--flex-volume-plugin-dir=" + p.file("volume-plugins"), // the default would be created in /usr
 		"--use-service-account-credentials=false",
 		"--controllers=*,-node-ipam-controller",
 		// Without kwok, nothing renews the leases of the simulated nodes.

@@ -24,6 +24,7 @@ func Run(args []string, command Command) error {
 	flags.IntVar(&p.port, "port", 0, "port of the API server")
 	flags.IntVar(&p.etcdPort, "etcd-port", 0, "port of etcd for clients")
 	flags.IntVar(&p.etcdPeerPort, "etcd-peer-port", 0, "port of etcd for peers")
+	flags.StringVar(&p.nodeIP, "node-ip", "", "address of a real node whose private network the control plane runs in")
 	remove := flags.String("remove", "", "directory to remove at the end")
 	_ = flags.Parse(args)
 	if p.dir == "" || p.port == 0 || p.etcdPort == 0 || p.etcdPeerPort == 0 {
