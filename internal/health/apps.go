@@ -66,6 +66,8 @@ func checkStatefulSet(w *workload) Status {
 		return healthyStatus()
 	case s.ReadyReplicas < desired || s.Replicas < desired:
 		return progressingPodsStatus(min(s.ReadyReplicas, s.Replicas), desired, "ready")
+	case w.Spec.MinReadySeconds > 0 && s.AvailableReplicas < desired:
+		return progressingPodsStatus(s.AvailableReplicas, desired, "available")
 	case strategy.RollingUpdate != nil && s.UpdatedReplicas > 0:
 		// In a partitioned rolling update, pods with an ordinal below the partition keep the old revision, so wait only
 		// for the others.

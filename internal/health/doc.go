@@ -11,6 +11,7 @@
 //   - A workload that is being deleted is Progressing. Clouddriver ignores the deletion.
 //   - A StatefulSet with the OnDelete strategy is Progressing until its controller has observed the latest generation.
 //     Clouddriver does not read its status.
+//   - A StatefulSet with minReadySeconds is Progressing until its pods are available. Clouddriver ignores that field.
 //   - A Job is Healthy only with the Complete condition, and always Failed with the Failed condition. Clouddriver
 //     stops waiting when enough pods have succeeded, although other pods may still run and fail the Job.
 //   - A running Pod is Progressing until it is ready with its latest spec. For Clouddriver, a crash loop is stable.

@@ -15,11 +15,12 @@ type workload struct {
 		DeletionTimestamp string `json:"deletionTimestamp"`
 	} `json:"metadata"`
 	Spec struct {
-		Replicas       *int64 `json:"replicas"`
-		Paused         bool   `json:"paused"`
-		Completions    *int64 `json:"completions"`
-		Suspend        bool   `json:"suspend"`
-		UpdateStrategy struct {
+		Replicas        *int64 `json:"replicas"`
+		MinReadySeconds int64  `json:"minReadySeconds"`
+		Paused          bool   `json:"paused"`
+		Completions     *int64 `json:"completions"`
+		Suspend         bool   `json:"suspend"`
+		UpdateStrategy  struct {
 			Type          string `json:"type"`
 			RollingUpdate *struct {
 				Partition int64 `json:"partition"`

@@ -38,6 +38,10 @@ type finding struct {
 	// since is when the cause began. The zero time means unknown, and results in an age of zero.
 	since     time.Time
 	transient bool
+	// isExit is set if the cause is that a container has exited.
+	isExit bool
+	// resolvesIn is how much longer a ready container must stay up.
+	resolvesIn time.Duration
 
 	hasLog, usePreviousLog bool
 	detail                 string
@@ -45,7 +49,12 @@ type finding struct {
 
 // Causes returns the causes, the most serious first. now is the API server's time. If it is zero, all ages are zero.
 func (s *Snapshot) Causes(now time.Time) []Cause {
-	findings := s.creationFindings(now)
+	findings, isRepeated := evictionFindings(s.evictions, now)
+	if !s.isReady {
+		findings = append(findings, s.creationFindings(now)...)
+	} else if !isRepeated {
+		findings = nil
+	}
 	s.sortPods()
 	for _, pod := range s.pods {
 		for _, f := range s.adjustForJob(pod, s.podFindings(pod, now)) {
@@ -65,24 +74,34 @@ func (s *Snapshot) Causes(now time.Time) []Cause {
 }
 
 func (s *Snapshot) podFindings(pod *corev1.Pod, now time.Time) []finding {
-	if pod.Spec.NodeName == "" {
+	if pod.Spec.NodeName == "" && !s.isReady {
 		return s.schedulingFindings(pod, now)
 	}
 	events := s.events[pod.UID]
 	var findings []finding
 	for _, c := range containersOf(pod, events, now) {
-		if f := c.diagnose(); f != nil {
+		if f := c.diagnose(); f != nil && s.isRelevant(c, f) {
 			f.container = c.spec.Name
 			findings = append(findings, *f)
 		}
 	}
-	if len(findings) > 0 {
+	if len(findings) > 0 || s.isReady {
 		return findings
 	}
 	if f := cmp.Or(setupFinding(pod, events, now), readinessGateFinding(pod)); f != nil {
 		return []finding{*f}
 	}
 	return nil
+}
+
+// isRelevant reports whether the finding of a container applies to the workload.
+func (s *Snapshot) isRelevant(c container, f *finding) bool {
+	if f.causeType != linkv1.Cause_TYPE_RECENTLY_STARTED {
+		// The controller may not have seen an exit yet. It knows best whether other pods that are not ready matter.
+		return !s.isReady || f.isExit
+	}
+	// A large or autoscaled workload may always have a young pod, so another pod can prove that the container stays up.
+	return s.isReady && (s.WaitsForEveryPod || s.longestUptimes[c.spec.Name] < c.requiredUptime())
 }
 
 // mergeFindings combines findings that have the same type, container and message. The oldest finding that is not
@@ -98,6 +117,7 @@ func mergeFindings(findings []finding, now time.Time) []Cause {
 		cause := Cause{HasLog: f.hasLog, UsePreviousLog: f.usePreviousLog, detail: f.detail, Cause: &linkv1.Cause{
 			Type: f.causeType, Pod: truncate.Bytes(f.pod, maxNameBytes), Transient: f.transient,
 			Container: truncate.Bytes(f.container, maxNameBytes), Message: formatMessage(f.message),
+			ResolvesInMs: uint64(f.resolvesIn.Milliseconds()),
 		}}
 		if !f.since.IsZero() && now.After(f.since) {
 			cause.AgeMs = uint64(now.Sub(f.since).Milliseconds())
@@ -112,11 +132,14 @@ func mergeFindings(findings []finding, now time.Time) []Cause {
 			causes = append(causes, cause)
 			continue
 		}
-		count := causes[i].PodCount + cause.PodCount
+		count, resolvesInMs := causes[i].PodCount+cause.PodCount, max(causes[i].ResolvesInMs, cause.ResolvesInMs)
+		if causes[i].ResolvesInMs == 0 || cause.ResolvesInMs == 0 {
+			resolvesInMs = 0 // One of the containers is not ready.
+		}
 		if compareUrgency(cause, causes[i]) < 0 {
 			causes[i] = cause
 		}
-		causes[i].PodCount = count
+		causes[i].PodCount, causes[i].ResolvesInMs = count, resolvesInMs
 	}
 	return causes
 }
@@ -131,11 +154,12 @@ func compareUrgency(a, b Cause) int {
 func mostUrgentCauses(causes []Cause) []Cause {
 	slices.SortStableFunc(causes, compareUrgency)
 	causes = causes[:min(len(causes), maxCauses)]
-	// A failing probe is last, because it is often the effect of another cause.
+	// A failing probe is the last failure, because it is often the effect of another cause.
 	order := []linkv1.Cause_Type{
 		linkv1.Cause_TYPE_IMAGE_PULL, linkv1.Cause_TYPE_MISSING_CONFIG, linkv1.Cause_TYPE_OUT_OF_MEMORY,
 		linkv1.Cause_TYPE_CRASH_LOOP, linkv1.Cause_TYPE_CONTAINER_ERROR, linkv1.Cause_TYPE_CREATION_DENIED,
-		linkv1.Cause_TYPE_UNBOUND_CLAIM, linkv1.Cause_TYPE_UNSCHEDULABLE, linkv1.Cause_TYPE_PROBE_FAILURE,
+		linkv1.Cause_TYPE_EVICTED, linkv1.Cause_TYPE_UNBOUND_CLAIM, linkv1.Cause_TYPE_UNSCHEDULABLE,
+		linkv1.Cause_TYPE_PROBE_FAILURE, linkv1.Cause_TYPE_RECENTLY_STARTED,
 	}
 	slices.SortFunc(causes, func(a, b Cause) int {
 		return cmp.Or(compareBools(a.Transient, b.Transient),

@@ -44,13 +44,13 @@ func containersOf(pod *corev1.Pod, events eventList, now time.Time) []container 
 	return containers
 }
 
-// diagnose returns why the container is not ready, or nil if it is ready or is starting normally.
+// diagnose returns why the container is not healthy, or nil if it is healthy or is starting normally.
 func (c container) diagnose() *finding {
 	switch state := c.status.State; {
 	case state.Terminated != nil:
 		return c.terminatedFinding(state.Terminated)
 	case c.status.Ready:
-		return nil
+		return c.readyFinding()
 	case state.Running != nil:
 		return c.runningFinding(state.Running.StartedAt.Time)
 	case state.Waiting != nil:
@@ -70,7 +70,7 @@ func (c container) waitingFinding(waiting *corev1.ContainerStateWaiting) *findin
 			return c.restartFinding(exit)
 		}
 		if waiting.Reason == "CrashLoopBackOff" { // The node has already removed the container that exited.
-			return &finding{causeType: linkv1.Cause_TYPE_CRASH_LOOP, message: "crash loop",
+			return &finding{causeType: linkv1.Cause_TYPE_CRASH_LOOP, message: "crash loop", isExit: true,
 				since:     latest(c.backOffEvents().newest().firstSeenAt, c.unreadySince()),
 				transient: len(c.backOffEvents()) == 0}
 		}

@@ -3,6 +3,8 @@
 //
 // Invariants:
 //   - Only pods that the workload's current revision owns, and that are not terminating, can cause a failure.
+//   - A workload whose own status is healthy has causes only for containers that have exited or have not stayed up long
+//     enough, and for repeated evictions.
 //   - The age of a cause comes from the cluster's timestamps, so every agent replica computes the same age.
 //   - Missing information never makes a cause older or more certain. If in doubt, a cause is younger or transient,
 //     because a wrong early failure is worse than a late one.

@@ -246,9 +246,10 @@ func newJob() *batchv1.Job {
 type testCase struct {
 	name string
 	// objects holds the workload, followed by the other objects in the order in which a Snapshot needs them.
-	objects      []any
-	eventsDenied bool
-	now          int
+	objects          []any
+	eventsDenied     bool
+	waitsForEveryPod bool
+	now              int
 	// want has one line for each cause, as formatCause prints it.
 	want string
 }
@@ -261,6 +262,7 @@ func (c testCase) causes(t *testing.T) []Cause {
 	if s == nil {
 		return nil
 	}
+	s.WaitsForEveryPod = c.waitsForEveryPod
 	events := map[types.UID][]*corev1.Event{}
 	for _, object := range c.objects[1:] {
 		switch o := object.(type) {
@@ -269,7 +271,7 @@ func (c testCase) causes(t *testing.T) []Cause {
 		case *appsv1.ControllerRevision:
 			s.AddRevision(o)
 		case *corev1.Pod:
-			s.AddPod(o)
+			s.AddPod(o, at(c.now).Time)
 		case *corev1.PersistentVolumeClaim:
 			s.AddClaim(o)
 		case *corev1.Event:
@@ -294,6 +296,9 @@ func formatCause(c Cause) string {
 	text += fmt.Sprintf(" %ds", c.AgeMs/1000)
 	if c.Transient {
 		text += " transient"
+	}
+	if c.ResolvesInMs > 0 {
+		text += fmt.Sprintf(" for %ds", c.ResolvesInMs/1000)
 	}
 	return text + ": " + c.Message
 }

@@ -12,7 +12,7 @@ import (
 
 // jobAttempts summarizes the pods of a Job.
 type jobAttempts struct {
-	hasRunningPod, hasPendingPod bool
+	hasRunningPod bool
 	// lastSuccessAt is when the most recent successful pod finished.
 	lastSuccessAt time.Time
 }
@@ -23,9 +23,6 @@ func (a *jobAttempts) add(pod *corev1.Pod) {
 		a.hasRunningPod = true
 	case corev1.PodSucceeded:
 		a.lastSuccessAt = latest(a.lastSuccessAt, finishTime(pod))
-	case corev1.PodFailed:
-	default:
-		a.hasPendingPod = true
 	}
 }
 
@@ -39,22 +36,9 @@ func (s *Snapshot) adjustForJob(pod *corev1.Pod, findings []finding) []finding {
 	if failed && (s.jobAttempts.hasRunningPod || !s.isUnresolvedFailure(pod)) {
 		return nil
 	}
-	failures := 0
-	for _, other := range s.pods {
-		if failed && s.isUnresolvedFailure(other) {
-			failures++
-		}
-	}
 	for i, f := range findings {
-		switch {
-		case failed:
-			// Failed attempts are a crash loop only after a retry has failed too, and while no retry is starting.
-			findings[i].transient = s.jobAttempts.hasPendingPod || s.podsIncomplete || failures <= parallelism(job)
-		case f.hasLog && pod.Spec.RestartPolicy == corev1.RestartPolicyNever:
-			findings[i].transient = true // The attempt is ending, and the Job may retry it.
-		case f.causeType == linkv1.Cause_TYPE_PROBE_FAILURE && !f.hasLog:
-			findings[i].transient = true // A pod does not have to be ready to complete.
-		}
+		// The Job's backoffLimit decides when exits are a failure, and a pod does not have to be ready to complete.
+		findings[i].transient = f.transient || failed || f.isExit || f.causeType == linkv1.Cause_TYPE_PROBE_FAILURE
 	}
 	return findings
 }
@@ -63,18 +47,6 @@ func (s *Snapshot) adjustForJob(pod *corev1.Pod, findings []finding) []finding {
 func (s *Snapshot) isUnresolvedFailure(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodFailed && finishTime(pod).After(s.jobAttempts.lastSuccessAt) &&
 		podCondition(pod, corev1.DisruptionTarget).Status != corev1.ConditionTrue
-}
-
-// parallelism returns how many first attempts of a Job can run at the same time.
-func parallelism(job *batchv1.Job) int {
-	count := int32(1)
-	if job.Spec.Parallelism != nil {
-		count = *job.Spec.Parallelism
-	}
-	if job.Spec.Completions != nil {
-		count = min(count, *job.Spec.Completions)
-	}
-	return int(count)
 }
 
 func hasFailed(job *batchv1.Job) bool {

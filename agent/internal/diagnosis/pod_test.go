@@ -73,9 +73,12 @@ func TestCauses_Restarts(t *testing.T) {
 		{name: "event of an earlier crash loop", now: 2005, objects: []any{
 			barePod(lastExit(5, "Error", 1, 2000, 2001), backOff("10s")), started, backOffEvent(122, 2002)},
 			want: "CRASH_LOOP web/app 5s" + crash},
-		{name: "passing readiness probe is a recovery", now: 151, objects: []any{
+		{name: "briefly passing readiness probe is no recovery", now: 151, objects: []any{
 			barePod(withProbe(readinessProbe), lastExit(2, "Error", 1, 140, 148), backOff("20s"), unreadySince(148)),
 			loop},
+			want: "CRASH_LOOP web/app 37s" + crash},
+		{name: "long run is a recovery", now: 503, objects: []any{
+			barePod(lastExit(5, "Error", 1, 140, 500), backOff("2m40s"), unreadySince(500)), loop},
 			want: "CRASH_LOOP web/app 3s" + crash},
 		{name: "first restart may recover", now: 60, objects: []any{barePod(lastExit(1, "Error", 1, 0, 58), running(59))},
 			want: "CRASH_LOOP web/app 2s transient" + crash},
@@ -84,7 +87,7 @@ func TestCauses_Restarts(t *testing.T) {
 			want: "CRASH_LOOP web/app 39s transient" + crash},
 		{name: "recovered but not ready", now: 170, objects: []any{
 			barePod(lastExit(3, "Error", 1, 132, 133), running(153)), started, loop}},
-		{name: "recovered", now: 154, objects: []any{barePod(lastExit(3, "Error", 1, 132, 133), running(153), ready), loop}},
+		{name: "recovered", now: 164, objects: []any{barePod(lastExit(3, "Error", 1, 132, 133), running(153), ready), loop}},
 		{name: "init container", now: 20, objects: []any{barePod(crashing, asInit)}, want: "CRASH_LOOP web/app 10s" + crash},
 		{name: "completed init container", now: 20, objects: []any{barePod(exited(0, 1, 2), asInit)}},
 		{name: "stopped sidecar", now: 20, objects: []any{barePod(exited(137, 1, 9), asInit, phase(corev1.PodFailed),
@@ -155,13 +158,17 @@ func TestCauses_Probes(t *testing.T) {
 	unready := barePod(withProbe(readinessProbe), running(100))
 	runCases(t, []testCase{
 		{name: "readiness", now: 135, objects: []any{unready, unhealthy("Readiness", 105, 125)},
+			want: "PROBE_FAILURE web/app 30s transient: readiness probe failed" + target},
+		{name: "readiness after a startup probe", now: 135, objects: []any{
+			barePod(withProbe(readinessProbe), withProbe(startupProbe), running(100),
+				func(p *corev1.Pod) { appStatus(p).Started = new(true) }), unhealthy("Readiness", 105, 125)},
 			want: "PROBE_FAILURE web/app 30s: readiness probe failed" + target},
 		{name: "not probed yet", now: 105, objects: []any{unready}},
 		{name: "event of a previous run", now: 105, objects: []any{unready, unhealthy("Readiness", 5, 50)}},
 		{name: "event of another container", now: 105, objects: []any{unready, with(unhealthy("Readiness", 101, 104),
 			func(e *corev1.Event) { e.InvolvedObject.FieldPath = "spec.containers{proxy}" })}},
 		{name: "readiness without events", now: 135, eventsDenied: true, objects: []any{unready},
-			want: "PROBE_FAILURE web/app 24s: readiness probe failed" + target},
+			want: "PROBE_FAILURE web/app 24s transient: readiness probe failed" + target},
 		{name: "ready in between", now: 305, objects: []any{
 			barePod(withProbe(readinessProbe), running(100), unreadySince(300)), unhealthy("Readiness", 105, 300)},
 			want: "PROBE_FAILURE web/app 5s: readiness probe failed" + target},
@@ -172,10 +179,11 @@ func TestCauses_Probes(t *testing.T) {
 			barePod(withProbe(startupProbe), lastExit(1, "Error", 143, 30, 60), backOff("10s")),
 			killed("startup", 30, 60)},
 			want: "PROBE_FAILURE web/app 35s: startup probe failed" + target + ", so the container was killed"},
-		{name: "liveness fails again after a restart", now: 45, objects: []any{
+		{name: "first restart after a kill may recover", now: 45, objects: []any{
 			barePod(withProbe(livenessProbe), lastExit(1, "Error", 137, 0, 30), running(31)),
 			killed("liveness", 30, 30), unhealthy("Liveness", 10, 41)},
-			want: "PROBE_FAILURE web/app 15s: liveness probe failed" + target + ", so the container was killed"},
+			want: "PROBE_FAILURE web/app 15s transient: liveness probe failed" + target +
+				", so the container was killed"},
 		{name: "crash after an earlier kill", now: 40, objects: []any{
 			barePod(withProbe(livenessProbe), lastExit(1, "Error", 1, 31, 32), backOff("10s")), killed("liveness", 30,
 				30)},
@@ -197,6 +205,7 @@ func TestCauses_Scheduling(t *testing.T) {
 		notBound   = `PersistentVolumeClaim "data-*" is not bound (storage class "fast")`
 	)
 	pod := barePod(unscheduled("Unschedulable", noRoom))
+	drained := barePod(unscheduled("Unschedulable", "0/1 nodes are available: 1 node(s) were unschedulable."))
 	scaleUp := newEvent("web", "TriggeredScaleUp", "pod triggered scale-up: [{pool 1->2 (max: 9)}]", 8, 8)
 	nominated := newEvent("web", "Nominated", "Pod should schedule on: nodeclaim/default-x59ct", 2, 2)
 	schedulerEvent := func(message string, first, last int) *corev1.Event {
@@ -227,6 +236,10 @@ func TestCauses_Scheduling(t *testing.T) {
 		{name: "preemption", now: 31, objects: []any{barePod(unscheduled("Unschedulable", noRoom),
 			func(p *corev1.Pod) { p.Status.NominatedNodeName = "node" })},
 			want: "UNSCHEDULABLE web 30s transient: waiting for a nominated node, such as after a preemption"},
+		{name: "node drain", now: 301, objects: []any{drained},
+			want: "UNSCHEDULABLE web 300s transient: cannot be scheduled: node(s) were unschedulable"},
+		{name: "node stays cordoned", now: 601, objects: []any{drained},
+			want: "UNSCHEDULABLE web 600s: cannot be scheduled: node(s) were unschedulable"},
 		{name: "gated", now: 31, objects: []any{barePod(unscheduled("SchedulingGated", ""))},
 			want: "UNSCHEDULABLE web 30s transient: waiting for its scheduling gates to be removed"},
 		{name: "earlier wait for a claim", now: 65, objects: []any{pod, schedulerEvent(unbound, 1, 5),

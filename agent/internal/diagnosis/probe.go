@@ -12,6 +12,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
+// slowStartPeriod is how long a container without a startup probe may take to pass its readiness probe. Until then, a
+// slow start cannot be distinguished from a broken probe.
+const slowStartPeriod = 2 * time.Minute
+
+// These are the exit codes of a process that SIGKILL or SIGTERM ended.
+const exitCodeKilled, exitCodeTerminated = 137, 143
+
 type probeType string
 
 const (
@@ -63,6 +70,12 @@ func (c container) readinessFinding(started time.Time) *finding {
 		}
 	}
 	f.since = latest(f.since, c.unreadySince())
+	wasReady := c.unreadySince().Sub(started) > briefRunPeriod
+	if c.spec.ReadinessProbe != nil && c.spec.StartupProbe == nil && !wasReady {
+		if f.transient = c.uptime() < slowStartPeriod; !f.transient {
+			f.message += "; if the container needs more time to start, add a startup probe"
+		}
+	}
 	return f
 }
 
@@ -80,16 +93,38 @@ func seconds(count int32) time.Duration { return time.Duration(count) * time.Sec
 
 // probeThatCausedExit returns the probe whose failure made the kubelet kill the container, or "" if there is none.
 func (c container) probeThatCausedExit(exit *corev1.ContainerStateTerminated) probeType {
-	kills := c.events.withReason("Killing").filter(func(e event) bool {
-		// A kill in the second in which the container started ended the previous run.
-		return e.lastSeenAt.After(exit.StartedAt.Time) && !e.firstSeenAt.After(exit.FinishedAt.Add(time.Second))
-	})
+	var inferred probeType
 	for _, probe := range []probeType{livenessProbe, startupProbe} {
-		if len(kills.containing("failed "+string(probe)+" probe")) > 0 {
+		kills := c.probeKills(probe).filter(func(e event) bool {
+			return !e.firstSeenAt.After(exit.FinishedAt.Add(time.Second))
+		})
+		// A kill in the second in which the container started ended the previous run.
+		if kills.newest().lastSeenAt.After(exit.StartedAt.Time) {
 			return probe
 		}
+		// The kubelet drops most events after about six restarts, so an earlier kill also explains a similar exit.
+		if len(kills) > 0 && resemblesProbeKill(exit, c.probeSpec(probe)) {
+			inferred = cmp.Or(inferred, probe)
+		}
 	}
-	return ""
+	return inferred
+}
+
+// resemblesProbeKill reports whether a container was stopped after the probe had time to reach its failure threshold.
+func resemblesProbeKill(exit *corev1.ContainerStateTerminated, probe *corev1.Probe) bool {
+	wasStopped := exit.ExitCode == 0 || exit.ExitCode == exitCodeKilled || exit.ExitCode == exitCodeTerminated
+	return probe != nil && wasStopped && exit.Reason != "OOMKilled" && runDuration(exit) >=
+		seconds(probe.InitialDelaySeconds)+time.Duration(probe.FailureThreshold-1)*seconds(probe.PeriodSeconds)
+}
+
+func (c container) probeKills(probe probeType) eventList {
+	return c.events.withReason("Killing").containing("failed " + string(probe) + " probe")
+}
+
+func (c container) probeSpec(probe probeType) *corev1.Probe {
+	return map[probeType]*corev1.Probe{
+		readinessProbe: c.spec.ReadinessProbe, livenessProbe: c.spec.LivenessProbe, startupProbe: c.spec.StartupProbe,
+	}[probe]
 }
 
 func (c container) probeFailures(probe probeType) eventList {
@@ -102,10 +137,7 @@ func (c container) probeFailures(probe probeType) eventList {
 // describeProbe describes a probe from its spec. It omits commands, headers and queries, which may hold credentials.
 func (c container) describeProbe(probe probeType, result string) string {
 	text := fmt.Sprintf("%s probe %s", probe, result)
-	spec := map[probeType]*corev1.Probe{
-		readinessProbe: c.spec.ReadinessProbe, livenessProbe: c.spec.LivenessProbe, startupProbe: c.spec.StartupProbe,
-	}[probe]
-	switch {
+	switch spec := c.probeSpec(probe); {
 	case spec == nil:
 		return text
 	case spec.HTTPGet != nil:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -25,8 +26,13 @@ const (
 	briefRunPeriod = 5 * time.Second
 	// recoveryPeriod is how much longer than its previous run a container must run to count as recovered.
 	recoveryPeriod = 10 * time.Second
-	// stableRunPeriod is how long a container without probes must have run for its readiness to count as a recovery.
-	stableRunPeriod = time.Minute
+	// stableRunPeriod is how long a container must have run for its exit not to be part of a crash loop. After several
+	// restarts, maxLoopRunPeriod applies instead.
+	stableRunPeriod  = time.Minute
+	maxLoopRunPeriod = 5 * time.Minute
+
+	// reasonEstimated marks an exit that is no longer in the container's status.
+	reasonEstimated = "Estimated"
 )
 
 var backOffMessagePattern = regexp.MustCompile(`^[Bb]ack-off (\S+) restarting`)
@@ -59,28 +65,58 @@ func isFinishing(pod *corev1.Pod) bool {
 
 // runningFinding returns why a container that has been running since started is not ready.
 func (c container) runningFinding(started time.Time) *finding {
-	exit, uptime := c.status.LastTerminationState.Terminated, c.now.Sub(started)
-	if exit == nil || uptime > runDuration(exit)+recoveryPeriod {
+	exit, uptime := c.previousExit(), c.now.Sub(started)
+	if exit == nil || uptime > runDuration(exit)+recoveryPeriod || c.hasPassedFailedStartupProbe(exit) {
 		return c.probeFinding(started)
 	}
 	f := c.restartFinding(exit)
-	switch {
-	case c.status.RestartCount > 1 && uptime <= briefRunPeriod:
-		f.transient = false
-	case c.probeThatCausedExit(exit) == livenessProbe && len(c.probeFailures(livenessProbe).notBefore(started)) > 0:
-		f.transient = false // The restart did not help.
-	default:
-		f.transient = true // This run may still recover.
-		if probe := c.probeFinding(started); probe != nil && !probe.transient && runDuration(exit) >= stableRunPeriod {
-			return probe // The previous run was long, so its end does not explain why this run is not ready.
-		}
+	f.transient = !c.isStillLooping(exit)
+	if probe := c.probeFinding(started); probe != nil && !probe.transient && c.recentExit() == nil {
+		return probe // The previous run was long, so its end does not explain why this run is not ready.
 	}
 	return f
 }
 
+// isStillLooping reports whether a running container has restarted repeatedly and shows no sign of recovery. After a
+// probe's kill, that holds for the whole run, because the kubelet often restarts such a container without a backoff.
+func (c container) isStillLooping(exit *corev1.ContainerStateTerminated) bool {
+	if c.status.RestartCount < 2 || c.isStableRun(runDuration(exit)) || c.hasPassedFailedStartupProbe(exit) {
+		return false
+	}
+	return c.uptime() <= briefRunPeriod || c.probeThatCausedExit(exit) != "" && c.uptime() <= runDuration(exit)
+}
+
+func (c container) isStableRun(run time.Duration) bool {
+	return run >= maxLoopRunPeriod || run >= stableRunPeriod && c.status.RestartCount < 2
+}
+
+// previousExit returns the exit before the current run, or nil if there is none. The kubelet's garbage collection can
+// remove that exit from the status, and it is then estimated from the average time between restarts.
+func (c container) previousExit() *corev1.ContainerStateTerminated {
+	exit, running := c.status.LastTerminationState.Terminated, c.status.State.Running
+	if exit != nil || running == nil || c.status.RestartCount <= 0 || c.pod.Status.StartTime == nil {
+		return exit
+	}
+	run := running.StartedAt.Sub(c.pod.Status.StartTime.Time) / time.Duration(c.status.RestartCount)
+	return &corev1.ContainerStateTerminated{Reason: reasonEstimated, FinishedAt: running.StartedAt,
+		StartedAt: metav1.NewTime(running.StartedAt.Add(-run.Round(time.Second)))}
+}
+
+// recentExit returns the previous exit if it ended a run that is short enough for a crash loop, and otherwise nil.
+func (c container) recentExit() *corev1.ContainerStateTerminated {
+	if exit := c.previousExit(); exit != nil && !c.isStableRun(runDuration(exit)) {
+		return exit
+	}
+	return nil
+}
+
 // restartFinding describes a container that the kubelet restarts after exit. A single exit is transient.
 func (c container) restartFinding(exit *corev1.ContainerStateTerminated) *finding {
-	f := c.describeExit(exit, fmt.Sprintf("crash loop, last exit code %d", exit.ExitCode))
+	message := "crash loop"
+	if exit.Reason != reasonEstimated {
+		message += fmt.Sprintf(", last exit code %d", exit.ExitCode)
+	}
+	f := c.describeExit(exit, message)
 	f.since, f.transient = c.firstExitTime(exit), c.status.RestartCount == 0
 	return f
 }
@@ -89,7 +125,7 @@ func (c container) restartFinding(exit *corev1.ContainerStateTerminated) *findin
 func (c container) describeExit(exit *corev1.ContainerStateTerminated, crashMessage string) *finding {
 	f := &finding{
 		causeType: linkv1.Cause_TYPE_CRASH_LOOP, message: crashMessage, detail: exit.Message,
-		hasLog: true, usePreviousLog: c.status.State.Terminated == nil,
+		isExit: true, hasLog: exit.Reason != reasonEstimated, usePreviousLog: c.status.State.Terminated == nil,
 	}
 	switch probe := c.probeThatCausedExit(exit); {
 	case exit.Reason == "OOMKilled":
@@ -114,7 +150,7 @@ func (c container) describeExit(exit *corev1.ContainerStateTerminated, crashMess
 // ones are inferred from the backoff delay and from events.
 func (c container) firstExitTime(exit *corev1.ContainerStateTerminated) time.Time {
 	since, run, longestRun := exit.FinishedAt.Time, runDuration(exit), runDuration(exit)
-	if previous := c.status.LastTerminationState.Terminated; previous != nil && run < stableRunPeriod {
+	if previous := c.status.LastTerminationState.Terminated; previous != nil && !c.isStableRun(run) {
 		since, longestRun = earliest(since, previous.FinishedAt.Time), max(run, runDuration(previous))
 	}
 	delay, inBackOff := c.backOffDelay()
@@ -122,22 +158,25 @@ func (c container) firstExitTime(exit *corev1.ContainerStateTerminated) time.Tim
 		// The earlier delays add up to the current delay minus the initial one.
 		since = exit.FinishedAt.Add(-run - max(delay-initialBackOffDelay, 0))
 	}
+	firstExits := []time.Time{c.probeKills(c.probeThatCausedExit(exit)).firstSeenAt()}
 	if events := c.backOffEvents(); len(events) > 0 {
 		// The first backoff follows the second exit, so the first exit was one run earlier.
 		firstBackOff := events.firstSeenAt()
-		firstExit := earliest(firstBackOff,
-			latest(firstBackOff.Add(-run), c.events.withReason("Started").firstSeenAt().Add(run)))
+		firstExits = append(firstExits, earliest(firstBackOff,
+			latest(firstBackOff.Add(-run), c.events.withReason("Started").firstSeenAt().Add(run))))
+	}
+	perRestart := run + restartGracePeriod
+	if delay >= maxBackOffDelay {
+		perRestart += delay
+	}
+	for _, firstExit := range firstExits {
 		// The event of an earlier crash loop is reused, so reject a time that the restarts cannot account for.
-		perRestart := run + restartGracePeriod
-		if delay >= maxBackOffDelay {
-			perRestart += delay
-		}
 		if exit.FinishedAt.Sub(firstExit) <= 2*delay+time.Duration(c.status.RestartCount)*perRestart {
 			since = earliest(since, firstExit)
 		}
 	}
-	// A container without probes is ready whenever it runs, so a short period of readiness is not a recovery.
-	if c.spec.ReadinessProbe != nil || c.spec.StartupProbe != nil || longestRun >= stableRunPeriod {
+	// A container in a crash loop can be ready in every run, so only readiness in a long run is a recovery.
+	if c.isStableRun(longestRun) {
 		since = latest(since, c.unreadySince())
 	}
 	return since

@@ -16,6 +16,9 @@ import (
 // nodeProvisionTimeout is the cluster autoscaler's default for how long it waits for a new node.
 const nodeProvisionTimeout = 15 * time.Minute
 
+// nodeDrainTimeout is how long a pod may wait for a cordoned node to return or to be replaced.
+const nodeDrainTimeout = 10 * time.Minute
+
 var (
 	// nodeCountPattern matches the counts in "0/3 nodes are available: 1 Insufficient cpu, 2 Insufficient memory."
 	nodeCountPattern    = regexp.MustCompile(`^0/\d+ nodes are available: (\d+ )?|, \d+ `)
@@ -53,6 +56,8 @@ func (s *Snapshot) schedulingFindings(pod *corev1.Pod, now time.Time) []finding 
 			f.message, f.transient = "waiting for a new node: "+describeSchedulerMessage(pod, scheduled.Message), true
 		case pod.Status.NominatedNodeName != "":
 			f.message, f.transient = "waiting for a nominated node, such as after a preemption", true
+		case strings.Contains(scheduled.Message, "node(s) were unschedulable") && now.Sub(f.since) < nodeDrainTimeout:
+			f.transient = true
 		default:
 			// Without the events, a wait for an autoscaler cannot be ruled out.
 			f.since, f.transient = latest(f.since, waitEnd), !eventsKnown

@@ -18,6 +18,10 @@ const retryEventTTL = 10 * time.Minute
 var (
 	volumeNamePattern       = regexp.MustCompile(`for volume "([^"]+)"`)
 	missingVolumeKeyPattern = regexp.MustCompile(`references non-existent (?:config|secret) key: ([\w.-]+)`)
+	hostPathPattern         = regexp.MustCompile(`hostPath type check failed`)
+	// lowMemoryPattern matches the errors of a pod whose memory limit is too low for its in-memory volumes or sandbox.
+	lowMemoryPattern = regexp.MustCompile(
+		`kubernetes\.io~(projected|secret|downward-api)/.*no space left on device|container init was OOM-killed`)
 )
 
 // setupFinding returns why the kubelet cannot set up a pod's volumes or sandbox. Only events have that information.
@@ -32,7 +36,7 @@ func setupFinding(pod *corev1.Pod, events eventList, now time.Time) *finding {
 	}
 	events = events.notBefore(now.Add(-retryEventTTL))
 	if sandbox := events.withReason("FailedCreatePodSandBox"); len(sandbox) > 0 { // All volumes are already mounted.
-		return transientSetupFinding("cannot create the pod sandbox", sandbox)
+		return setupErrorFinding("cannot create the pod sandbox", sandbox)
 	}
 	mounts := events.withReason("FailedMount", "FailedAttachVolume")
 	missing := mounts.filter(func(e event) bool { return describeMissingVolume(pod, e.message) != "" })
@@ -50,19 +54,29 @@ func setupFinding(pod *corev1.Pod, events eventList, now time.Time) *finding {
 		}
 	}
 	if len(mounts) > 0 {
-		return transientSetupFinding("cannot attach or mount a volume", mounts)
+		return setupErrorFinding("cannot attach or mount a volume", mounts)
 	}
 	return nil
 }
 
-// transientSetupFinding returns a transient finding, because such errors are common while a node starts or a volume
-// moves.
-func transientSetupFinding(message string, events eventList) *finding {
+// setupErrorFinding describes the newest of events. An error is transient unless the pod's spec is known to cause it,
+// because errors are common while a node starts or a volume moves.
+func setupErrorFinding(message string, events eventList) *finding {
 	detail := events.newest().message
-	return &finding{
+	f := &finding{
 		causeType: linkv1.Cause_TYPE_CONTAINER_ERROR, message: withKnownError(message, detail), detail: detail,
 		since: events.firstSeenAt(), transient: true,
 	}
+	for _, pattern := range []*regexp.Regexp{lowMemoryPattern, hostPathPattern} {
+		if pattern.MatchString(detail) {
+			same := events.filter(func(e event) bool { return pattern.MatchString(e.message) })
+			f.since, f.transient = same.firstSeenAt(), false
+		}
+	}
+	if lowMemoryPattern.MatchString(detail) {
+		f.message += `; check the memory limit and its unit, such as "Mi"`
+	}
+	return f
 }
 
 // describeMissingVolume rewrites a mount error for a missing ConfigMap, Secret or key. It returns "" for other errors.

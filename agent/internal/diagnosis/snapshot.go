@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxPods limits the pods that are not ready in a Snapshot. Additional pods are not examined or counted.
+	// maxPods limits the pods that may have a cause in a Snapshot. Additional pods are not examined or counted.
 	maxPods = 500
 
 	revisionAnnotation      = "deployment.kubernetes.io/revision"
@@ -28,7 +28,12 @@ const (
 // Snapshot holds a workload and the related objects. Add ReplicaSets and ControllerRevisions first, then pods, then
 // claims, and events last, because each step determines what the next one needs. Any step may be omitted.
 type Snapshot struct {
+	// WaitsForEveryPod makes each young container wait, even if the same container has stayed up in another pod.
+	WaitsForEveryPod bool
+
 	workload metav1.Object
+	// isReady is set if the workload's own status is healthy.
+	isReady bool
 	// replicaSet is the workload itself, or the current ReplicaSet of a Deployment. It is nil for other kinds.
 	replicaSet *appsv1.ReplicaSet
 	// revision is the newest ControllerRevision of a StatefulSet or DaemonSet.
@@ -40,6 +45,10 @@ type Snapshot struct {
 	lastPodCreatedAt time.Time
 	podsIncomplete   bool
 	jobAttempts      jobAttempts
+	evictions        []eviction
+	restartCount     uint64
+	// longestUptimes has the longest uptime of each container in the ready pods of the current revision.
+	longestUptimes map[string]time.Duration
 	// claims has a key for each claim of an unscheduled pod. The value is nil until the claim is added.
 	claims map[string]*corev1.PersistentVolumeClaim
 	// events has a key for each object whose events are known.
@@ -47,30 +56,51 @@ type Snapshot struct {
 }
 
 // NewSnapshot returns a Snapshot of object, which is decoded JSON. It returns nil if there is nothing to explain: the
-// object is not a workload, is healthy or is being deleted, or its status describes an older generation.
+// object is not a workload or is being deleted, or its status describes an older generation.
 func NewSnapshot(object map[string]any) *Snapshot {
-	if health.Check(object).State == health.Healthy {
+	apiVersion, _ := object["apiVersion"].(string)
+	kind, _ := object["kind"].(string)
+	if !health.HasRule(apiVersion, kind) {
 		return nil
 	}
-	workload := newWorkload(object["kind"])
+	workload := newWorkload(kind)
 	if workload == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(object, workload) != nil ||
 		workload.GetDeletionTimestamp() != nil || !isGenerationObserved(workload) {
 		return nil
 	}
 	s := &Snapshot{
 		workload: workload, podNames: map[string]bool{}, claims: map[string]*corev1.PersistentVolumeClaim{},
-		events: map[types.UID]eventList{},
+		events: map[types.UID]eventList{}, longestUptimes: map[string]time.Duration{},
+		isReady: health.Check(object).State == health.Healthy,
 	}
 	switch w := workload.(type) {
 	case *appsv1.ReplicaSet:
 		s.replicaSet = w
 	case *corev1.Pod:
-		s.keepPod(w)
+		s.restartCount = countRestarts(w)
+		if w.Status.Phase != corev1.PodSucceeded {
+			s.keepPod(w)
+		}
 	}
 	return s
 }
 
-func newWorkload(kind any) metav1.Object {
+// NeedsConfirmation reports whether the workload's own status is healthy, so that its health depends on its pods.
+func (s *Snapshot) NeedsConfirmation() bool {
+	_, isJob := s.workload.(*batchv1.Job)
+	return s.isReady && !isJob
+}
+
+// RestartCount returns the restarts of the containers and native sidecars in the pods that are not being deleted. It
+// returns nil if some pods are unknown.
+func (s *Snapshot) RestartCount() *uint64 {
+	if s.podsIncomplete {
+		return nil
+	}
+	return new(s.restartCount)
+}
+
+func newWorkload(kind string) metav1.Object {
 	switch kind {
 	case "Deployment":
 		return &appsv1.Deployment{}
@@ -174,8 +204,8 @@ func (s *Snapshot) PodSelector() *metav1.LabelSelector {
 	return nil
 }
 
-// AddPod keeps pod if it may explain the workload's health.
-func (s *Snapshot) AddPod(pod *corev1.Pod) {
+// AddPod keeps pod if it may explain the workload's health. now is the API server's time.
+func (s *Snapshot) AddPod(pod *corev1.Pod, now time.Time) {
 	owner := s.workload
 	if s.replicaSet != nil {
 		owner = s.replicaSet
@@ -188,15 +218,40 @@ func (s *Snapshot) AddPod(pod *corev1.Pod) {
 	if pod.DeletionTimestamp != nil {
 		return
 	}
-	_, isJob := s.workload.(*batchv1.Job)
-	if isJob {
+	s.restartCount += countRestarts(pod)
+	isPodReady := podCondition(pod, corev1.PodReady).Status == corev1.ConditionTrue
+	hasFinished := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	switch _, isJob := s.workload.(*batchv1.Job); {
+	case isJob:
 		s.jobAttempts.add(pod)
+		if !s.isReady && !isPodReady && pod.Status.Phase != corev1.PodSucceeded {
+			s.keepPod(pod)
+		}
+	case !s.hasCurrentRevision(pod):
+		if !s.isReady && !isPodReady && !hasFinished && s.isUpdateOrdered() {
+			s.keepPod(pod)
+		}
+	case isEvictedForOwnLimit(pod):
+		s.evictions = append(s.evictions, newEviction(pod))
+	case hasFinished: // The controller replaces the pod, such as after a node shutdown.
+	case isPodReady:
+		s.addReadyPod(pod, now)
+	default:
+		s.keepPod(pod)
 	}
-	switch {
-	case pod.Status.Phase == corev1.PodSucceeded:
-	case pod.Status.Phase == corev1.PodFailed && !isJob: // The controller replaces the pod, such as after an eviction.
-	case podCondition(pod, corev1.PodReady).Status == corev1.ConditionTrue:
-	case s.hasCurrentRevision(pod) || s.isUpdateOrdered():
+}
+
+// addReadyPod records the uptimes of a pod's containers, and keeps the pod if one of them must stay up longer.
+func (s *Snapshot) addReadyPod(pod *corev1.Pod, now time.Time) {
+	isYoung := false
+	for _, c := range containersOf(pod, nil, now) {
+		if c.isUp() {
+			s.longestUptimes[c.spec.Name] = max(s.longestUptimes[c.spec.Name], c.uptime())
+			isYoung = isYoung || c.remainingUptime() > 0
+		}
+	}
+	// Pods that have only just started leave room for those that crash.
+	if isYoung && (countRestarts(pod) > 0 || s.isReady && len(s.pods) < maxPods/2) {
 		s.keepPod(pod)
 	}
 }
@@ -250,13 +305,14 @@ func (s *Snapshot) AddClaim(claim *corev1.PersistentVolumeClaim) {
 // EventSubjects returns the UIDs of the objects whose events are needed, by kind. The most useful objects of each kind
 // are first.
 func (s *Snapshot) EventSubjects() (workload, pods, claims []types.UID) {
-	if s.isMissingPods() {
+	if !s.isReady && s.isMissingPods() {
 		workload = []types.UID{s.workload.GetUID()}
 	}
 	s.sortPods()
 	for _, pod := range s.pods {
-		if pod.Status.Phase == corev1.PodFailed && pod != s.workload {
-			continue // The status of a Job's failed pod is sufficient.
+		// The events of a bare Pod are always needed, because no other request provides the API server's time.
+		if pod != s.workload && (pod.Status.Phase == corev1.PodFailed || s.isReady && countRestarts(pod) == 0) {
+			continue // The status of a Job's failed pod or of a pod that has just started is sufficient.
 		}
 		pods = append(pods, pod.UID)
 		for _, claim := range s.pendingClaims(pod) {

@@ -53,7 +53,8 @@ func withKnownError(message, errorText string) string {
 		"read-only file system", "no space left on device", "no command specified",
 		"container has runAsNonRoot and image will run as root", "image has non-numeric user",
 		"runAsUser breaks non-root policy", "failed to prepare subPath", "failed to assign an IP address",
-		"Multi-Attach error", "timed out waiting for the condition",
+		"Multi-Attach error", "timed out waiting for the condition", "hostPath type check failed",
+		"container init was OOM-killed",
 	} {
 		if strings.Contains(errorText, phrase) {
 			return message + ": " + phrase

@@ -69,7 +69,7 @@ func TestCauses_Job(t *testing.T) {
 		{name: "one failed attempt", now: 10, objects: []any{newJob(), first},
 			want: "CRASH_LOOP a/app 8s transient: exited with code 2"},
 		{name: "retry has failed too", now: 32, objects: []any{newJob(), first, second},
-			want: "CRASH_LOOP a/app x2 30s: exited with code 2"},
+			want: "CRASH_LOOP a/app x2 30s transient: exited with code 2"},
 		{name: "retry is starting", now: 40, objects: []any{newJob(), first, second, newPod("c", "web", created(34))},
 			want: "CRASH_LOOP a/app x2 38s transient: exited with code 2"},
 		{name: "retry runs well", now: 90, objects: []any{newJob(), first, second, newPod("c", "web", running(35), ready)}},

@@ -1,9 +1,11 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
@@ -25,6 +28,8 @@ import (
 const (
 	// defaultDiagnoseTimeout limits all reads of one diagnosis together.
 	defaultDiagnoseTimeout = 2 * time.Second
+	// confirmationTimeoutFactor extends that limit for a ready workload, which is not healthy until its pods are read.
+	confirmationTimeoutFactor = 5
 	// maxDiagnosePages limits the pages of each list.
 	maxDiagnosePages = 4
 	// maxEventSubjects limits the pods, and separately the claims, whose events are read with one list each.
@@ -40,39 +45,66 @@ const (
 
 var errListTooLong = errors.New("the list has too many items")
 
-// diagnose returns why object is not healthy. It makes no request for an object that is healthy or is not a workload.
-// It reads only in the object's namespace, and as the same user as the operation. A failed read only loses detail.
-func (r *execution) diagnose(object map[string]any, namespace string, logLines uint32) []*linkv1.Cause {
+// diagnose sets the causes and the restart count of object. It makes no request for an object that is not a workload.
+// It reads only in the object's namespace, and as the same user as the operation.
+func (r *execution) diagnose(object map[string]any, namespace string, logLines uint32) {
 	snapshot := diagnosis.NewSnapshot(object)
 	if snapshot == nil {
-		return nil
+		return
 	}
+	snapshot.WaitsForEveryPod = time.Since(r.stage.waitingSince) < everyPodPeriod
 	timeout := r.diagnoseTimeout
+	if snapshot.NeedsConfirmation() {
+		timeout *= confirmationTimeoutFactor
+	}
 	if deadline, ok := r.ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2) // Leave time to deliver the outcome.
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
 	reader, err := r.newDiagnosisReader(ctx, namespace)
-	if err != nil {
-		r.log.Debug("cannot diagnose a workload", "error", err.Error())
-		return nil
+	if err == nil {
+		err = reader.fillSnapshot(snapshot)
+		r.causes, r.restartCount = reader.readCauses(snapshot, logLines), snapshot.RestartCount()
+		if err := errors.Join(reader.errs...); err != nil {
+			r.log.Debug("the diagnosis of a workload is incomplete", "namespace", namespace, "error", err.Error())
+		}
 	}
-	reader.fillSnapshot(snapshot)
+	switch {
+	case !snapshot.NeedsConfirmation():
+	case r.stage.isPatch && object["kind"] == "ReplicaSet":
+		// A blue/green deploy disables the old ReplicaSet with a patch, and then waits until it is stable. The pods of
+		// a broken release must not fail the stage that replaces them.
+		r.causes = nil
+	case err == nil, errors.Is(err, errListTooLong), apierrors.IsForbidden(err):
+		// A retry cannot resolve these errors. The missing restart count shows that not all pods were read.
+	default:
+		r.causes = append(r.causes, unconfirmedCause(err))
+	}
+}
 
-	var causes []*linkv1.Cause
+// unconfirmedCause returns the cause for a ready workload whose pods could not be read. It omits the error's text,
+// which can contain addresses.
+func unconfirmedCause(err error) *linkv1.Cause {
+	reason := cmp.Or(string(apierrors.ReasonForError(err)), "request failed")
+	if errors.Is(err, context.DeadlineExceeded) {
+		reason = "timeout"
+	}
+	return &linkv1.Cause{Type: linkv1.Cause_TYPE_UNCONFIRMED, Transient: true,
+		Message: fmt.Sprintf("cannot read the pods to confirm that they stay up (%.64s)", reason)}
+}
+
+// readCauses returns the causes of a filled snapshot, with up to logLines log lines each.
+func (d *diagnosisReader) readCauses(snapshot *diagnosis.Snapshot, logLines uint32) (causes []*linkv1.Cause) {
 	lineCount, withLines := int(min(logLines, diagnosis.MaxLogLines)), 0
-	for _, cause := range snapshot.Causes(reader.serverTime) {
+	for _, cause := range snapshot.Causes(d.serverTime) {
 		if lineCount > 0 && withLines < maxCausesWithLogLines {
-			cause.SetLogLines(reader.logTail(cause, lineCount), lineCount)
+			cause.SetLogLines(d.logTail(cause, lineCount), lineCount)
 			if cause.HasLog || len(cause.LogLines) > 0 {
 				withLines++
 			}
 		}
 		causes = append(causes, cause.Cause)
-	}
-	if err := errors.Join(reader.errs...); err != nil {
-		r.log.Debug("the diagnosis of a workload is incomplete", "namespace", namespace, "error", err.Error())
 	}
 	return causes
 }
@@ -82,8 +114,8 @@ type diagnosisReader struct {
 	ctx       context.Context
 	client    rest.Interface
 	namespace string
-	// serverTime is the Date header of the first response, minus timestampResolution. The agent's own clock is never
-	// used, because a skew would change the ages of causes.
+	// serverTime is the Date header of the first response, minus timestampResolution. The agent's own clock is used
+	// only if a proxy removes the header, because a skew would change the ages of causes.
 	serverTime time.Time
 	errs       []error
 }
@@ -104,7 +136,7 @@ func (r *execution) newDiagnosisReader(ctx context.Context, namespace string) (*
 	return reader, nil
 }
 
-// dateRecorder stores the time of the first response that has a valid Date header.
+// dateRecorder stores the time of the first response.
 type dateRecorder struct {
 	next http.RoundTripper
 	date *time.Time
@@ -114,24 +146,28 @@ type dateRecorder struct {
 func (d dateRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := d.next.RoundTrip(request)
 	if err == nil && d.date.IsZero() {
-		// An invalid header leaves the time unknown.
-		if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
-			*d.date = date.Add(-timestampResolution)
+		date, err := http.ParseTime(response.Header.Get("Date"))
+		if err != nil {
+			date = time.Now()
 		}
+		*d.date = date.Add(-timestampResolution)
 	}
 	return response, err
 }
 
-// fillSnapshot adds the objects that snapshot needs.
-func (d *diagnosisReader) fillSnapshot(snapshot *diagnosis.Snapshot) {
+// fillSnapshot adds the objects that snapshot needs. It returns an error if some pods or the API server's time are
+// unknown. Any other failed read only loses detail.
+func (d *diagnosisReader) fillSnapshot(snapshot *diagnosis.Snapshot) (err error) {
 	const core, apps = "/api/v1", "/apis/apps/v1"
-	listSelected(d, apps, "replicasets", snapshot.ReplicaSetSelector(), snapshot.AddReplicaSet)
 	// In a partial list, an old revision could appear to be the newest one.
 	if !listSelected(d, apps, "controllerrevisions", snapshot.RevisionSelector(), snapshot.AddRevision) {
 		snapshot.ClearRevision()
 	}
-	if !listSelected(d, core, "pods", snapshot.PodSelector(), snapshot.AddPod) {
+	hasSets := listSelected(d, apps, "replicasets", snapshot.ReplicaSetSelector(), snapshot.AddReplicaSet)
+	addPod := func(pod *corev1.Pod) { snapshot.AddPod(pod, d.serverTime) }
+	if !listSelected(d, core, "pods", snapshot.PodSelector(), addPod) || !hasSets {
 		snapshot.MarkPodsIncomplete()
+		err = d.errs[len(d.errs)-1]
 	}
 	if snapshot.NeedsClaims() {
 		listItems(d, core, "persistentvolumeclaims", metav1.ListOptions{}, snapshot.AddClaim)
@@ -145,6 +181,10 @@ func (d *diagnosisReader) fillSnapshot(snapshot *diagnosis.Snapshot) {
 		// This list is last, because it can be too long or too slow in a busy namespace.
 		d.readEvents(snapshot, "involvedObject.kind=Pod", pods[maxEventSubjects:]...)
 	}
+	if err == nil && d.serverTime.IsZero() && len(d.errs) > 0 {
+		return d.errs[0]
+	}
+	return err
 }
 
 // readEvents sets the events of subjects, but only if it can read all events that match fieldSelector.
@@ -193,7 +233,10 @@ func listItems[T any](d *diagnosisReader, apiPath, resource string, options meta
 			return err
 		}
 		if object, ok := any(item).(metav1.Object); ok {
-			object.SetManagedFields(nil)
+			entries := object.GetManagedFields()
+			for i := range entries {
+				entries[i].FieldsV1 = nil // Only the times are needed.
+			}
 		}
 		add(item)
 		return nil

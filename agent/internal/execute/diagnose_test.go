@@ -219,20 +219,11 @@ func TestDiagnose_Reads(t *testing.T) {
 		return f
 	}
 
-	t.Run("none for a healthy workload or another kind", func(t *testing.T) {
+	t.Run("none for another kind", func(t *testing.T) {
 		f := newDiagnoseFixture(t, admin)
-		f.create("", namespaceManifest("healthy"))
-		f.create("healthy", workloadManifest("Deployment", 1, "ok", ""))
-		f.create("healthy", `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"web"}}`)
-		must.Eventually(t, 30*time.Second, "a healthy Deployment", func() bool {
-			var stdout bytes.Buffer
-			f.Run(t.Context(), get("Deployment", "web").op("healthy"), &stdout)
-			return strings.Contains(stdout.String(), `"availableReplicas":1`)
-		})
-		for _, kind := range []string{"Deployment", "ConfigMap"} {
-			if causes := f.get("healthy", kind, 5); len(causes) > 0 || len(f.requests) != 1 {
-				t.Errorf("%s: got causes %v and requests %q", kind, causes, f.permissions())
-			}
+		f.create("default", `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"web"}}`)
+		if causes := f.get("default", "ConfigMap", 5); len(causes) > 0 || len(f.requests) != 1 {
+			t.Errorf("got causes %v and requests %q", causes, f.permissions())
 		}
 	})
 	t.Run("none without diagnose", func(t *testing.T) {
@@ -328,6 +319,55 @@ func TestDiagnose_Reads(t *testing.T) {
 			t.Errorf("got ages of %d ms for a past date and %d ms for a future date", young, old)
 		}
 	})
+}
+
+func TestDiagnose_ConfirmsReadyWorkload(t *testing.T) {
+	f, start := newDiagnoseFixture(t, startClusterWithControllers(t)), time.Now()
+	f.create("default", workloadManifest("ReplicaSet", 1, "ok", ""))
+	must.Eventually(t, 30*time.Second, "a ready ReplicaSet", func() bool {
+		var stdout bytes.Buffer
+		f.Run(t.Context(), get("ReplicaSet", "web").op("default"), &stdout)
+		return strings.Contains(stdout.String(), `"availableReplicas":1`)
+	})
+	f.stages.observe(&linkv1.Caller{Execution: "run:disable"},
+		&linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{}}})
+	for name, c := range map[string]struct {
+		age       time.Duration
+		listError int
+		execution string
+		want      linkv1.Cause_Type
+	}{
+		"young pod":           {want: linkv1.Cause_TYPE_RECENTLY_STARTED},
+		"old pod":             {age: time.Hour},
+		"disabled ReplicaSet": {execution: "run:disable"},
+		"failed list":         {listError: http.StatusInternalServerError, want: linkv1.Cause_TYPE_UNCONFIRMED},
+		"forbidden list":      {listError: http.StatusForbidden},
+	} {
+		f.requests = nil
+		f.intercept = func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if c.listError != 0 && requiredPermission(r) == "list pods" {
+				return jsonResponse(c.listError, "{}")
+			}
+			response, err := next.RoundTrip(r)
+			if err == nil {
+				response.Header.Set("Date", start.Add(c.age).UTC().Format(http.TimeFormat))
+			}
+			return response, err
+		}
+		op := get("ReplicaSet", "web").op("default")
+		op.GetGet().Diagnose, op.Caller = true, &linkv1.Caller{Execution: c.execution}
+		outcome := f.Run(t.Context(), op, io.Discard)
+		var got linkv1.Cause_Type
+		for _, cause := range outcome.GetCauses() {
+			got = cause.GetType()
+		}
+		if got != c.want || (outcome.RestartCount != nil) != (c.listError == 0) || len(outcome.GetFailures()) > 0 {
+			t.Errorf("%s: got %v, want the cause %s", name, outcome, c.want)
+		}
+		if c.listError == 0 && !slices.Equal(f.permissions(), []string{"get replicasets.apps", "list pods"}) {
+			t.Errorf("%s: got requests %q", name, f.permissions())
+		}
+	}
 }
 
 // A cause with the timestamp 00:00:00 may have begun at 00:00:00.999, so at 00:00:15 it is only 14 seconds old for

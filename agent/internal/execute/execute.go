@@ -84,6 +84,9 @@ type execution struct {
 	log             *slog.Logger
 	effects         []*linkv1.Effect
 	causes          []*linkv1.Cause
+	restartCount    *uint64
+	// stage is the pipeline stage of a Get with diagnose. It is the zero value outside a pipeline.
+	stage trackedStage
 	// allNamespaces is set if the operation spans all namespaces.
 	allNamespaces bool
 	// stderrLines holds the lines of standard error that are not warnings.
@@ -121,11 +124,10 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	if err != nil {
 		return failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
 	}
-	var waitingSince time.Time
 	if op.GetGet().GetDiagnose() {
-		waitingSince = e.stages.observe(op.GetCaller(), false)
+		r.stage = e.stages.observe(op.GetCaller(), nil)
 	} else if !isReadOnly(op) && op.GetRehearsal() == nil {
-		defer e.stages.observe(op.GetCaller(), true)
+		defer e.stages.observe(op.GetCaller(), op)
 	}
 	if inner := op.GetRehearsal().GetOperation(); inner != nil {
 		op, r.dryRun = inner, true
@@ -135,10 +137,10 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		r.DisableRequestTimeout()
 	}
 	err = r.dispatch(op)
-	limitCauseAges(r.causes, waitingSince)
+	limitCauseAges(r.causes, r.stage.waitingSince)
 	outcome = &linkv1.Outcome{
 		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.stderrLines, Effects: r.effects,
-		DurationMs: uint64(r.APIWaitTime().Milliseconds()), Causes: r.causes,
+		DurationMs: uint64(r.APIWaitTime().Milliseconds()), Causes: r.causes, RestartCount: r.restartCount,
 	}
 	if op.GetApply() != nil || op.GetCreate() != nil {
 		outcome.CreatedCount = new(r.CreatedCount())

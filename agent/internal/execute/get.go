@@ -46,7 +46,7 @@ func (r *execution) get(op *linkv1.Get) error {
 	if u, ok := info.Object.(*unstructured.Unstructured); ok {
 		restoreLastApplied(u.Object)
 		if op.GetDiagnose() {
-			r.causes = r.diagnose(u.Object, info.Namespace, op.GetLogLines())
+			r.diagnose(u.Object, info.Namespace, op.GetLogLines())
 		}
 	}
 	return r.printObject(info.Object)

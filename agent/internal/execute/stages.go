@@ -20,6 +20,8 @@ const (
 	maxTrackedStages = 2000
 	// stageTTL is how long a stage is tracked after its last operation. Orca polls every 5 to 10 seconds.
 	stageTTL = 2 * time.Minute
+	// everyPodPeriod is how long a stage waits for each young pod, even if other pods of the revision have stayed up.
+	everyPodPeriod = 20 * time.Second
 	// maxStageKeyBytes limits the key of a stage. Orca's two IDs have at most 36 characters each.
 	maxStageKeyBytes = 128
 )
@@ -30,14 +32,19 @@ type stageTracker struct {
 	stages map[string]trackedStage
 }
 
-type trackedStage struct{ waitingSince, lastSeen time.Time }
+type trackedStage struct {
+	// waitingSince is the time of the stage's last change, or else of its first read.
+	waitingSince, lastSeen time.Time
+	// isPatch is set if the stage's last change was a patch.
+	isPatch bool
+}
 
-// observe records an operation of a caller, and returns since when the caller's stage has been waiting. That is the
-// time of the stage's last change, or else of its first read. The time is zero for a caller outside a pipeline.
-func (t *stageTracker) observe(caller *linkv1.Caller, isChange bool) time.Time {
+// observe records a change by a caller, or a read if change is nil. It returns the caller's stage, or the zero value
+// for a caller outside a pipeline.
+func (t *stageTracker) observe(caller *linkv1.Caller, change *linkv1.Operation) trackedStage {
 	key := stageKey(caller.GetExecution())
 	if key == "" {
-		return time.Time{}
+		return trackedStage{}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -47,12 +54,12 @@ func (t *stageTracker) observe(caller *linkv1.Caller, isChange bool) time.Time {
 		t.makeRoom(now)
 	}
 	// A change always restarts the wait, because a stage keeps its IDs when a user restarts it.
-	if isChange || !found || now.Sub(stage.lastSeen) > stageTTL {
-		stage.waitingSince = now
+	if change != nil || !found || now.Sub(stage.lastSeen) > stageTTL {
+		stage.waitingSince, stage.isPatch = now, change.GetPatch() != nil
 	}
 	stage.lastSeen = now
 	t.stages[key] = stage
-	return stage.waitingSince
+	return stage
 }
 
 // makeRoom deletes the expired stages, and one more stage if the tracker is still full. The caller holds t.mu.

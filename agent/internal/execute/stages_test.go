@@ -58,21 +58,21 @@ func TestStageTracker_CountsFromTheLastChangeOrTheFirstRead(t *testing.T) {
 		for i, step := range []struct {
 			after     time.Duration
 			execution string
-			isChange  bool
+			change    *linkv1.Operation
 			want      time.Duration
 		}{
-			{0, "run:a:deploy", true, 0},
-			{5 * time.Second, "run:a:wait", false, 5 * time.Second},
-			{0, "run:b:wait", false, 0},
-			{5 * time.Second, "run:b:wait", false, 5 * time.Second},
-			{0, "rerun:a:deploy", true, 0},
-			{0, "run:a:wait", false, 10 * time.Second},
-			{stageTTL, "run:a:wait", false, stageTTL + 10*time.Second},
-			{0, "run:a:deploy", true, 0},
-			{stageTTL + time.Second, "run:a:wait", false, 0},
+			{0, "run:a:deploy", &linkv1.Operation{}, 0},
+			{5 * time.Second, "run:a:wait", nil, 5 * time.Second},
+			{0, "run:b:wait", nil, 0},
+			{5 * time.Second, "run:b:wait", nil, 5 * time.Second},
+			{0, "rerun:a:deploy", &linkv1.Operation{}, 0},
+			{0, "run:a:wait", nil, 10 * time.Second},
+			{stageTTL, "run:a:wait", nil, stageTTL + 10*time.Second},
+			{0, "run:a:deploy", &linkv1.Operation{}, 0},
+			{stageTTL + time.Second, "run:a:wait", nil, 0},
 		} {
 			time.Sleep(step.after)
-			since := tracker.observe(&linkv1.Caller{Execution: step.execution}, step.isChange)
+			since := tracker.observe(&linkv1.Caller{Execution: step.execution}, step.change).waitingSince
 			if got := time.Since(since); got != step.want {
 				t.Errorf("step %d: %s has waited for %s, want %s", i, step.execution, got, step.want)
 			}
@@ -85,11 +85,11 @@ func TestStageTracker_KeepsActiveStagesWhenFull(t *testing.T) {
 		var tracker stageTracker
 		active, start := &linkv1.Caller{Execution: "run:active:wait"}, time.Now()
 		for i := range maxTrackedStages + 10 {
-			if since := tracker.observe(active, false); !since.Equal(start) {
+			if since := tracker.observe(active, nil).waitingSince; !since.Equal(start) {
 				t.Fatalf("the active stage was dropped after %d other stages", i)
 			}
 			time.Sleep(time.Millisecond)
-			tracker.observe(&linkv1.Caller{Execution: fmt.Sprint("run:", i)}, true)
+			tracker.observe(&linkv1.Caller{Execution: fmt.Sprint("run:", i)}, &linkv1.Operation{})
 		}
 		if len(tracker.stages) != maxTrackedStages {
 			t.Errorf("got %d stages, want %d", len(tracker.stages), maxTrackedStages)

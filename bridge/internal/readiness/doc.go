@@ -5,8 +5,8 @@
 //
 // These invariants hold:
 //
-//   - A healthy resource never fails, whatever causes are reported.
+//   - A workload that has a cause is not healthy, even if its own status is. A completed Job is always healthy.
 //   - A resource whose health is unknown is Progressing.
-//   - Without settings and annotations, no assessment overrides Clouddriver's status.
+//   - Without settings and annotations, an assessment can make a stage wait, but never fails it.
 //   - A reason is one line of bounded length, and never contains container log lines.
 package readiness

@@ -40,7 +40,7 @@ type Assessment struct {
 	health.Status
 	// Summary is Reason without pod names and pod counts, so that equal reasons of different clusters can be folded.
 	Summary string
-	// OverridesClouddriver is true if State comes from fail-after or a custom resource rule, and therefore overrides
+	// OverridesClouddriver is true if State comes from a rule that Clouddriver does not have, and therefore overrides
 	// Clouddriver's status. It is always false for a healthy resource.
 	OverridesClouddriver bool
 	// IsDegraded is true if a workload has a cause that is not transient, such as a crash loop.

@@ -29,12 +29,23 @@ const (
 func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) Assessment {
 	a := newAssessment(health.Check(object))
 	// Until the controller has observed the latest spec, any cause belongs to the previous revision.
-	if a.State == health.Healthy || isBeingDeleted(object) || isStale(object, mapField(object, "status")) {
+	if isBeingDeleted(object) || isStale(object, mapField(object, "status")) {
 		return a
 	}
 	limit, origin := p.failAfter(annotations(object)[FailAfterAnnotation])
-	// Clouddriver reports a Pod in a crash loop as stable, which would end the stage before the limit is reached.
-	a.OverridesClouddriver = limit > 0 && typeOf(object).kind == "Pod"
+	switch kind := typeOf(object).kind; {
+	case a.State == health.Healthy && (len(causes) == 0 || kind == "Job"):
+		return a
+	case a.State == health.Healthy:
+		// The controller counts a container as ready even if it has just started or is between two crashes.
+		a.State, a.OverridesClouddriver, a.TimeUntilHealthy = health.Progressing, true, timeUntilResolved(causes)
+	case kind == "Pod":
+		// Clouddriver reports every running Pod as stable, even in a crash loop.
+		a.OverridesClouddriver = a.State == health.Progressing || limit > 0
+	case kind == "StatefulSet":
+		minReadySeconds, _ := intField(mapField(object, "spec"), "minReadySeconds")
+		a.OverridesClouddriver = minReadySeconds > 0 // Clouddriver ignores this field.
+	}
 	if len(causes) == 0 {
 		return a
 	}
@@ -49,7 +60,7 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	case causeAge(oldest) < limit:
 		a.TimeUntilFailure = limit - causeAge(oldest)
 	default:
-		a.State, a.OverridesClouddriver = health.Failed, true
+		a.State, a.OverridesClouddriver, a.TimeUntilHealthy = health.Failed, true, 0
 		causes = []*linkv1.Cause{oldest}
 		suffix = describeExpiry(limit, origin)
 	}
@@ -93,9 +104,22 @@ func oldestPersistentCause(causes []*linkv1.Cause) *linkv1.Cause {
 	return oldest
 }
 
-func causeAge(cause *linkv1.Cause) time.Duration {
-	const maxAgeMs = uint64(math.MaxInt64 / time.Millisecond)
-	return time.Duration(min(cause.GetAgeMs(), maxAgeMs)) * time.Millisecond
+// timeUntilResolved returns the time until all causes end, or 0 if uptime alone does not end one of them.
+func timeUntilResolved(causes []*linkv1.Cause) (longest time.Duration) {
+	for _, cause := range causes {
+		if cause.GetResolvesInMs() == 0 {
+			return 0
+		}
+		longest = max(longest, milliseconds(cause.GetResolvesInMs()))
+	}
+	return longest
+}
+
+func causeAge(cause *linkv1.Cause) time.Duration { return milliseconds(cause.GetAgeMs()) }
+
+func milliseconds(count uint64) time.Duration {
+	const maxCount = uint64(math.MaxInt64 / time.Millisecond)
+	return time.Duration(min(count, maxCount)) * time.Millisecond
 }
 
 // describeCauses describes the first maxCauses causes in one line.

@@ -85,7 +85,8 @@ func TestAssess_IgnoresCausesThatDoNotApply(t *testing.T) {
 	deleted := deployment(t, "", unreadyStatus)
 	mapField(deleted, "metadata")["deletionTimestamp"] = "2026-01-01T00:00:00Z"
 	for name, object := range map[string]map[string]any{
-		"healthy":           deployment(t, "", readyStatus),
+		"completed Job": parseObject(t,
+			`{apiVersion: batch/v1, kind: Job, status: {succeeded: 1, conditions: [{type: Complete, status: "True"}]}}`),
 		"previous revision": deployment(t, "", "observedGeneration: 1"),
 		"deleted":           deleted,
 	} {
@@ -107,14 +108,47 @@ func TestAssess_AddsCausesToAFailureOfKubernetes(t *testing.T) {
 	}
 }
 
-func TestAssess_OverridesAPodOnlyWithFailAfter(t *testing.T) {
+func TestAssess_OverridesAReadyWorkloadThatHasCauses(t *testing.T) {
+	young := &linkv1.Cause{Message: "young", Transient: true, ResolvesInMs: 4000}
+	for name, c := range map[string]struct {
+		other              *linkv1.Cause
+		want               health.State
+		healthyIn, failsIn time.Duration
+	}{
+		"young":  {other: young, healthyIn: 4 * time.Second},
+		"exited": {other: crashLoop(time.Second), failsIn: 59 * time.Second},
+		"between crashes": {other: &linkv1.Cause{AgeMs: 58000, ResolvesInMs: 9000},
+			healthyIn: 9 * time.Second, failsIn: 2 * time.Second},
+		"at the limit": {other: &linkv1.Cause{AgeMs: 60000, ResolvesInMs: 9000}, want: health.Failed},
+	} {
+		got := Policy{FailAfter: time.Minute}.Assess(deployment(t, "", readyStatus), []*linkv1.Cause{c.other, young})
+		if got.State != c.want || !got.OverridesClouddriver || got.TimeUntilHealthy != c.healthyIn ||
+			got.TimeUntilFailure != c.failsIn || got.Reason == "" {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestAssess_WaitsForMinReadySecondsOfAStatefulSet(t *testing.T) {
+	set := parseObject(t, "{apiVersion: apps/v1, kind: StatefulSet, metadata: {generation: 1}, "+
+		"spec: {minReadySeconds: 30}, status: {observedGeneration: 1, replicas: 1, readyReplicas: 1, currentReplicas: 1}}")
+	if got := (Policy{}).Assess(set, nil); got.Reason != "0 of 1 pods are available" || !got.OverridesClouddriver {
+		t.Errorf("with a ready pod, got %+v", got)
+	}
+	mapField(set, "status")["availableReplicas"] = 1
+	if got := (Policy{}).Assess(set, nil); got.State != health.Healthy || got.OverridesClouddriver {
+		t.Errorf("with an available pod, got %+v", got)
+	}
+}
+
+func TestAssess_OverridesARunningPodThatIsNotReady(t *testing.T) {
 	pod := parseObject(t, "{apiVersion: v1, kind: Pod, status: {phase: Running}}")
 	causes := []*linkv1.Cause{crashLoop(time.Minute)}
 	for limit, want := range map[time.Duration]health.State{
 		0: health.Progressing, time.Hour: health.Progressing, time.Minute: health.Failed,
 	} {
 		if got := (Policy{FailAfter: limit}).Assess(pod, causes); got.State != want ||
-			got.OverridesClouddriver != (limit > 0) {
+			!got.OverridesClouddriver {
 			t.Errorf("limit %s: got %+v", limit, got)
 		}
 	}

@@ -6,6 +6,7 @@
 //   - A reading is always one object that an agent returned, together with the assessment of that same object.
 //   - A read is held only if Orca would poll again, and never after an error. If a read fails during a hold, the hold
 //     ends with the previous reading.
+//   - A hold never ends early for readiness that neither a probe nor the agent has confirmed.
 //   - Holds are limited in time and number, and their watches use only a fraction of an account's concurrent
 //     operations. Beyond that fraction, a hold polls instead.
 //   - The reads during a hold are omitted from the operation history.

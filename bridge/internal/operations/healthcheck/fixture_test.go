@@ -45,6 +45,8 @@ type fakeAgent struct {
 	changed          chan struct{}
 	// crashingSince is when the object's pod started to crash. It is zero if the pod does not crash.
 	crashingSince time.Time
+	// stableAt is when the pod has stayed up long enough. If it is zero, the agent does not read ready pods.
+	stableAt time.Time
 	// isOld makes the agent ignore the fields of Get that release 0.2.0 does not have.
 	isOld bool
 	// err and failure make every read fail.
@@ -121,6 +123,12 @@ func (a *fakeAgent) Run(ctx context.Context, _ string, op *linkv1.Operation, _ b
 			cause.LogLines = []string{"panic: no database"}
 		}
 		outcome.Causes = []*linkv1.Cause{cause}
+	}
+	if !a.stableAt.IsZero() {
+		outcome.RestartCount = new(uint64(0))
+	}
+	if remaining := time.Until(a.stableAt); remaining > 0 {
+		outcome.Causes = []*linkv1.Cause{{Transient: true, ResolvesInMs: uint64(remaining.Milliseconds())}}
 	}
 	_, err := fmt.Fprintf(output, `{%s,"metadata":{%s"generation":1,"resourceVersion":"%d"}}`, a.object, a.metadata,
 		a.version)

@@ -120,12 +120,13 @@ func pendingByUrgency(readings []Reading) []int {
 // writes that reading.
 func (h *heldRead) watch(ctx context.Context, i int) {
 	last, mustPause := h.readings[i], false
-	for reads := 1; last.orcaWouldPollAgain && ctx.Err() == nil; reads++ {
+	for reads := 1; (last.orcaWouldPollAgain || last.isUnconfirmed) && ctx.Err() == nil; reads++ {
 		now := time.Now()
-		if !now.Before(h.deadline) {
+		// If the containers must stay up beyond the deadline, the hold would only delay Orca's next poll.
+		if !now.Before(h.deadline) || last.healthyAt.After(h.deadline) && last.failsAt.IsZero() {
 			return
 		}
-		readAt := earliest(h.deadline, now.Add(watchTimeout), last.failsAt)
+		readAt := earliest(h.deadline, now.Add(watchTimeout), last.failsAt, last.healthyAt)
 		next, err := h.readNext(ctx, &last, readAt, mustPause)
 		if err != nil || !next.assessed && !next.IsNotFound() {
 			h.mu.Lock()
@@ -137,6 +138,9 @@ func (h *heldRead) watch(ctx context.Context, i int) {
 		// An agent that cannot watch returns the same version immediately.
 		returnedEarly := next.resourceVersion == last.resourceVersion && time.Now().Before(readAt)
 		last, mustPause = next, returnedEarly || reads >= maxImmediateReads
+		if next.isUnconfirmed && time.Now().Before(h.deadline) {
+			continue // A hold would find every brief moment of readiness, most of which Orca's own polls miss.
+		}
 		h.mu.Lock()
 		h.readings[i] = next
 		h.mu.Unlock()

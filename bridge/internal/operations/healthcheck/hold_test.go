@@ -64,6 +64,45 @@ func TestCheck_ReturnsWhenStateChanges(t *testing.T) {
 	}
 }
 
+const readyWithoutProbe = readyReplicaSet + `,"spec":{"template":{"spec":{"containers":[{"name":"app"}]}}}`
+
+func TestCheck_WaitsUntilContainersHaveStayedUp(t *testing.T) {
+	withAgent(t, "within the hold", readyWithoutProbe, func(t *testing.T, a *fakeAgent) {
+		a.stableAt = time.Now().Add(3 * time.Second)
+		if r := a.check(t.Context(), testHoldTimeout); r.health != nil || r.elapsed != 3*time.Second || a.reads != 2 {
+			t.Errorf("got %d reads and %+v", a.reads, r)
+		}
+	})
+	withAgent(t, "after the hold", readyWithoutProbe, func(t *testing.T, a *fakeAgent) {
+		a.stableAt = time.Now().Add(7 * time.Second)
+		r := a.check(t.Context(), testHoldTimeout)
+		if r.health.GetState() != clouddriverv1.Health_STATE_PROGRESSING || r.elapsed != 0 {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
+func TestCheck_DoesNotEndEarlyForUnconfirmedReadiness(t *testing.T) {
+	readyWithProbe := strings.Replace(readyWithoutProbe, `"name":"app"`, `"readinessProbe":{}`, 1)
+	for name, c := range map[string]struct {
+		first, second string
+		isHealthy     bool
+		elapsed       time.Duration
+	}{
+		"crashes":     {readyWithoutProbe, unreadyReplicaSet, false, testHoldTimeout},
+		"stays up":    {readyWithoutProbe, readyWithoutProbe, true, testHoldTimeout},
+		"has a probe": {readyWithProbe, readyWithProbe, true, time.Second},
+	} {
+		withAgent(t, name, unreadyReplicaSet, func(t *testing.T, a *fakeAgent) {
+			a.updateAfter(time.Second, func() { a.object = c.first })
+			a.updateAfter(2*time.Second, func() { a.object = c.second })
+			if r := a.check(t.Context(), testHoldTimeout); (r.health == nil) != c.isHealthy || r.elapsed != c.elapsed {
+				t.Errorf("got %+v", r)
+			}
+		})
+	}
+}
+
 func TestCheck_ReportsCauseThatAppearsWithoutNewVersion(t *testing.T) {
 	for lines, want := range map[uint32][]string{0: nil, 3: {"panic: no database"}} {
 		withAgent(t, fmt.Sprint(lines, " log lines"), unreadyReplicaSet, func(t *testing.T, a *fakeAgent) {
@@ -138,9 +177,7 @@ func TestCheck_HoldsOnlyIfOrcaWouldPollAgain(t *testing.T) {
 		"Job with enough successes": {object: `"apiVersion":"batch/v1","kind":"Job","status":{"succeeded":1}`},
 		"Job with too few successes": {held: true,
 			object: `"apiVersion":"batch/v1","kind":"Job","spec":{"completions":2},"status":{"succeeded":1}`},
-		"unready Pod": {object: runningPod},
-		"unready Pod with fail-after": {object: runningPod, held: true,
-			metadata: `"annotations":{"fairlead.io/fail-after":"1m"},`},
+		"unready Pod":             {object: runningPod, held: true},
 		"custom resource":         {object: widget},
 		"awaited custom resource": {object: widget, metadata: `"annotations":{"fairlead.io/wait":"true"},`, held: true},
 	} {

@@ -25,6 +25,11 @@ type Reading struct {
 	resourceVersion    string
 	// failsAt is when fail-after expires for a current cause. It is zero if there is no such cause.
 	failsAt time.Time
+	// healthyAt is when the ready containers will have stayed up long enough. It is zero if there is no such wait.
+	healthyAt time.Time
+	// isUnconfirmed is true if a workload is healthy, but a container has no readiness probe and the agent did not read
+	// the pods, because it is too old or lacks the permission.
+	isUnconfirmed bool
 }
 
 // Assess returns the reading for a response that an account has just sent.
@@ -43,7 +48,31 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 	if r.TimeUntilFailure > 0 {
 		r.failsAt = time.Now().Add(r.TimeUntilFailure)
 	}
+	if r.TimeUntilHealthy > 0 {
+		r.healthyAt = time.Now().Add(r.TimeUntilHealthy)
+	}
+	r.isUnconfirmed = r.State == health.Healthy && outcome.RestartCount == nil && lacksReadinessProbe(object)
 	return r
+}
+
+// lacksReadinessProbe reports whether a Pod or a controller has a container or sidecar that is ready whenever it runs.
+func lacksReadinessProbe(object plan.Object) bool {
+	spec := object.NestedObject("spec")
+	if ref := object.Ref(); ref.IsController() {
+		spec = spec.NestedObject("template", "spec")
+	} else if !ref.HasKind("pod") {
+		return false
+	}
+	for _, field := range []string{"containers", "initContainers"} {
+		containers, _ := spec[field].([]any)
+		for _, item := range containers {
+			container, _ := item.(map[string]any)
+			if container["readinessProbe"] == nil && (field == "containers" || container["restartPolicy"] == "Always") {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // MillisUntilFailure returns the time until the first of the readings reaches its fail-after limit, rounded up. It

@@ -181,7 +181,7 @@ const (
 	Cause_TYPE_RECENTLY_STARTED Cause_Type = 10
 	// The kubelet evicted a pod for exceeding its own storage limit.
 	Cause_TYPE_EVICTED Cause_Type = 11
-	// The controller reports that the workload is ready, but the pods could not be read or do not confirm it.
+	// The controller reports that the workload is ready, but the pods could not be read.
 	Cause_TYPE_UNCONFIRMED Cause_Type = 12
 )
 
