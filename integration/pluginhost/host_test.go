@@ -125,7 +125,7 @@ const namespaceManifest = `{"apiVersion":"v1","kind":"Namespace","metadata":{"na
 
 const deploymentManifest = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","namespace":"shop"},
 "spec":{"replicas":1,"selector":{"matchLabels":{"app":"web"}},"template":{"metadata":{"labels":{"app":"web"}},
-"spec":{"containers":[{"name":"web","image":"web:1"}]}}}}`
+"spec":{"containers":[{"name":"web","image":"web:1","readinessProbe":{"tcpSocket":{"port":8080}}}]}}}}`
 
 func configMapManifest(value string) string {
 	return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"},` +

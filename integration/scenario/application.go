@@ -48,7 +48,8 @@ func (s *Application) Manifests(replicas int, setting string) []map[string]any {
 				"metadata": map[string]any{"labels": labels},
 				"spec": map[string]any{
 					"containers": []any{map[string]any{"name": "web", "image": "example.com/web:1",
-						"volumeMounts": []any{map[string]any{"name": "settings", "mountPath": "/settings"}}}},
+						"readinessProbe": map[string]any{"tcpSocket": map[string]any{"port": 8080}},
+						"volumeMounts":   []any{map[string]any{"name": "settings", "mountPath": "/settings"}}}},
 					"volumes": []any{map[string]any{"name": "settings",
 						"configMap": map[string]any{"name": s.App + "-settings"}}},
 				},

@@ -130,7 +130,8 @@ func fleetManifest(image string) map[string]any {
 				"metadata": map[string]any{"labels": labels},
 				"spec": map[string]any{"containers": []any{map[string]any{
 					"name": "web", "image": image,
-					"env": []any{map[string]any{"name": "HOST", "value": "((fairlead.account)).example.com"}},
+					"readinessProbe": map[string]any{"tcpSocket": map[string]any{"port": 8080}},
+					"env":            []any{map[string]any{"name": "HOST", "value": "((fairlead.account)).example.com"}},
 				}}},
 			},
 		},

@@ -29,9 +29,13 @@ type bench struct {
 	orca orcaClient
 }
 
-func startEnv(ctx context.Context, dir, clouddriver string) (*testenv.Env, error) {
+func startEnv(ctx context.Context, dir, clouddriver, cluster string) (*testenv.Env, error) {
+	var kubeconfig string
+	if cluster == testenv.NodeCluster {
+		kubeconfig = os.Getenv(testenv.KubeconfigVariable)
+	}
 	return testenv.Up(ctx, testenv.Options{
-		Dir: dir, Clouddriver: clouddriver, Cluster: testenv.EmbeddedCluster, Stock: true, Orca: true,
+		Dir: dir, Clouddriver: clouddriver, Cluster: cluster, Kubeconfig: kubeconfig, Stock: true, Orca: true,
 		DiesWithParent: true, Progress: os.Stderr,
 		Configure: func(config map[string]any) {
 			// No stage reads the cache, and the stock account's polling would take CPU time from both accounts.

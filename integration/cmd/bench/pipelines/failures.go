@@ -49,7 +49,8 @@ func failureCauses() []failureCause {
 		}, container: object{"volumeMounts": []object{{"name": "data", "mountPath": "/data"}}}},
 		{name: "Unschedulable", container: object{"resources": object{"requests": object{"cpu": "64"}}}},
 		{name: "Failing probe", image: "web:unready", container: object{
-			"readinessProbe": object{"httpGet": object{"path": "/ready", "port": 8080}},
+			"startupProbe": object{"httpGet": object{"path": "/ready", "port": 8080}, "periodSeconds": 1,
+				"failureThreshold": 1},
 		}},
 		{name: "Denied by quota", namespace: fullNamespace},
 		{name: "Denied by admission", container: object{"securityContext": object{"privileged": true}}},

@@ -136,3 +136,5 @@ func deployment(namespace, name string, annotations, podSpec object) object {
 		},
 	}
 }
+
+func readinessProbe() object { return object{"tcpSocket": object{"port": 8080}, "periodSeconds": 1} }

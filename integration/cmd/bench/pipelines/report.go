@@ -115,17 +115,24 @@ func printTimings(w io.Writer, stock, agent, noHolds *variant) {
 
 // printGoals prints whether holds make a stage fast enough, and whether they preserve the throughput.
 func printGoals(w io.Writer, stock, agent, noHolds *variant) {
-	if len(stock.stage) > 0 {
-		limit := successfulDurations(stock.stage, stageDuration).median() / 4
-		fast := successfulDurations(agent.stage, stageDuration).countAtMost(limit)
-		_, _ = fmt.Fprintf(w, "Agent stages within a quarter of the stock median (%s): %d of %d. Goal, nine of ten: %s.\n",
-			formatSeconds(limit), fast, len(agent.stage), formatGoal(10*fast >= 9*len(agent.stage)))
-	}
+	printSpeedGoal(w, stock.stage, agent.stage)
 	if len(agent.burst) > 0 && len(noHolds.burst) > 0 {
 		with, without := throughput(agent.burst), throughput(noHolds.burst)
 		_, _ = fmt.Fprintf(w, "Throughput with holds: %.2f times that without holds. Goal, at least 1: %s.\n",
 			with/without, formatGoal(with > 0 && with >= without))
 	}
+}
+
+// printSpeedGoal prints whether the stages of a workload with a readiness probe are fast enough.
+func printSpeedGoal(w io.Writer, stock, agent []execution) {
+	baseline := successfulDurations(stock, stageDuration)
+	if len(baseline) == 0 {
+		return
+	}
+	limit := baseline.median() / 4
+	fast := successfulDurations(agent, stageDuration).countAtMost(limit)
+	_, _ = fmt.Fprintf(w, "Agent stages with a readiness probe within a quarter of the stock median (%s): %d of %d. "+
+		"Goal, nine of ten: %s.\n", formatSeconds(limit), fast, len(agent), formatGoal(10*fast >= 9*len(agent)))
 }
 
 // printFailures prints how and when the stage of each cause ended.

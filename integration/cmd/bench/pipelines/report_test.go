@@ -59,3 +59,14 @@ func TestPrintFailures_RequiresFailureShortlyAfterLimit(t *testing.T) {
 		"| early | 1.00 s | -9.00 s | MISSED |",
 		"| undetected | 11.00 s | 1.00 s | MISSED | The pipeline is SUCCEEDED. |")
 }
+
+func TestPrintContainers_CountsSuccessfulCrashes(t *testing.T) {
+	healthy := &containerCase{title: "Up", stock: finishedAfter(succeeded, 8000), agent: finishedAfter(succeeded, 2000)}
+	crashing := &containerCase{title: "Exits", stock: finishedAfter(terminal, 1), agent: finishedAfter(succeeded, 1000)}
+	var report strings.Builder
+	printContainers(&report, healthy, healthy, crashing)
+	expectLines(t, report.String(),
+		"| Exits | 0 of 1 |  |  | 1 of 1 | 1.00 s | 1.00 s |",
+		"(2.00 s): 1 of 1. Goal, nine of ten: met.",
+		"1 of 1. Goal, none: MISSED.")
+}

@@ -26,7 +26,9 @@ type variant struct {
 // healthyPipeline returns stages that create a Deployment and then update its image. Its pods are ready at once.
 func healthyPipeline(account, namespace string, run, stageCount int) (stages []object) {
 	for i := range stageCount {
-		podSpec := object{"containers": []object{{"name": "main", "image": fmt.Sprint("web:", i)}}}
+		podSpec := object{"containers": []object{
+			{"name": "main", "image": fmt.Sprint("web:", i), "readinessProbe": readinessProbe()},
+		}}
 		stages = append(stages, deployStage(account, deployment(namespace, fmt.Sprint("web-", run), object{}, podSpec)))
 	}
 	return stages
