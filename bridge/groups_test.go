@@ -44,7 +44,7 @@ func TestGroups_SelectMembersByZoneAndLabelsWhileDisconnected(t *testing.T) {
 			return strings.Contains(body, `"agent-`+c.account)
 		})
 	}
-	const want = `"waves":[{"accounts":["a"]}]`
+	const want = `"waves":[{"accounts":["a"],"soakMs":60000}]`
 	if body := members(); !strings.Contains(body, want) {
 		t.Errorf("%s, want %s", body, want)
 	}
@@ -86,7 +86,7 @@ func TestSetGroup_ChecksPermissionsAndReachesAllBridges(t *testing.T) {
 	}
 	second.WaitFor("the other bridge has the group", func() bool {
 		_, body := second.Post(listGroupsPath, "{}")
-		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"waves":[{"accounts":["shop-eu-1"]}]`)
+		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"waves":[{"accounts":["shop-eu-1"],"soakMs":60000}]`)
 	})
 	if code, body := manager.Post(service+"DeleteGroup", `{"name":"shop-all"}`); code != http.StatusOK {
 		t.Fatal(code, body)

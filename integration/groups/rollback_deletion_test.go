@@ -19,7 +19,8 @@ func TestRollback_DeletesOnlyWhatRolloutCreated(t *testing.T) {
 	x := newTerminal(t, env)
 	run := func(name string, test func(rollbackFixture)) {
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m"}`, "group set "+name+" -f -", 0)
+			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+				"group set "+name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+name)
 			test(rollbackFixture{terminal: x, t: t, name: name})
 		})
@@ -39,7 +40,8 @@ func TestRollback_DeletesNothingThroughOldAgent(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
 		Programs: map[string]string{testenv.AgentProgram: testenv.Release(t, release020)[testenv.AgentProgram]}})
 	f := rollbackFixture{terminal: newTerminal(t, env), t: t, name: "default"}
-	f.expect(t, `{"accounts":["demo*"]}`, "group set default -f -", 0)
+	f.expect(t, `{"accounts":["demo*"],"waves":[{"size":1,"soak":"0s"}]}`,
+		"group set default -f -", 0)
 	f.change(rollbackApplication("1", "", ""), "apply -f -", 0)
 	f.expectSurvival(rollbackKinds, func() { f.rollBack(1, "rollback incomplete", "upgrade the agent", "!removed") })
 }

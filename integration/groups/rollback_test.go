@@ -30,7 +30,8 @@ func TestRollback_OnRealAPIServer(t *testing.T) {
 		"versions": testRollbackOfOtherVersion,
 	} {
 		t.Run(name, func(t *testing.T) {
-			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m"}`, "group set "+name+" -f -", 0)
+			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+				"group set "+name+" -f -", 0)
 			x.kubectl(t, 0, "", "create namespace "+name)
 			test(rollbackFixture{terminal: x, t: t, name: name})
 		})
@@ -174,7 +175,8 @@ func testStatefulSetRollback(f rollbackFixture) {
 		}
 		return nil
 	}))
-	f.expect(f.t, `{"accounts":["demo*"],"settle":"2m"}`, "group set "+f.name+" -f -", 0)
+	f.expect(f.t, `{"accounts":["demo*"],"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,
+		"group set "+f.name+" -f -", 0)
 	f.expect(f.t, "", "group rollback "+f.name+" --dry-run", 0, "pod/stateful/web-1", "would be removed", "!web-0")
 	f.rollBack(0, "pod/stateful/web-1", "blocked its StatefulSet", "!web-0")
 	f.expectState("statefulset", before)

@@ -60,7 +60,7 @@ func (v *valuesFixture) setGroup(t *testing.T, color string) {
 	admin, err := v.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	_, err = admin.SetGroup(t.Context(), connect.NewRequest(&adminv1.SetGroupRequest{Definition: fmt.Sprintf(`{
-		"name": %q, "accounts": ["demo*"], "substitute": true, "waves": [1],
+		"name": %q, "accounts": ["demo*"], "substitute": true, "waves": [{"size": 1, "soak": "0s"}],
 		"values": {"replicas": 1, "color": "red", "port": 80},
 		"overrides": [{"accounts": [%q], "values": {"replicas": 2, "color": %q, "port": 81, "host": "a"}}]
 	}`, valuesGroup, v.accounts[2], color)}))

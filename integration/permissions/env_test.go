@@ -101,7 +101,9 @@ func (f *fixture) setGroup(definition object) {
 	must.NoError(f.t, err)
 }
 
-func (f *fixture) setMembers(accounts ...string) { f.setGroup(object{"accounts": accounts}) }
+func (f *fixture) setMembers(accounts ...string) {
+	f.setGroup(object{"accounts": accounts, "waves": []object{{"size": 1, "soak": "0s"}}})
+}
 
 func onlyOps() testenv.Permissions {
 	return testenv.Permissions{Read: []string{testenv.OpsRole}, Write: []string{testenv.OpsRole}}

@@ -95,7 +95,7 @@ func (s *suite) createGroup(t *testing.T) {
 	defer cancel()
 	definition, err := json.Marshal(map[string]any{
 		"name": group, "accounts": []string{s.account(canary), s.account(second), s.account(third)},
-		"waves": []int{1}, "settle": "9m",
+		"waves": []any{map[string]any{"size": 1, "soak": "0s"}}, "settle": "9m",
 	})
 	must.NoError(t, err)
 	_, err = s.admin.SetGroup(ctx, connect.NewRequest(&adminv1.SetGroupRequest{Definition: string(definition)}))

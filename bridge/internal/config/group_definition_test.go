@@ -25,7 +25,7 @@ overrides:
   - {accounts: [shop-eu-1], values: {tag: "true"}}
 waves:
   - {accounts: [shop-canary], soak: 5m}
-  - {labels: {region: eu}, maxConcurrent: 10}
+  - {labels: {region: eu}, maxConcurrent: 10, soak: 0s}
   - 29%
   - {size: all, soak: 1m}
 maxConcurrent: 20
@@ -37,7 +37,7 @@ func TestDecodeGroupFile_ReadsEverySetting(t *testing.T) {
 	want := Group{
 		Name: "shops", Accounts: []string{"shop-*"}, Except: []string{"shop-test"}, Zones: []string{"eu"},
 		Labels: map[string]string{"env": "prod"}, MaximumFailures: 2, SkipAbsent: true, AwaitAbsent: 90 * time.Second,
-		Settle: 10 * time.Minute, Substitute: true, MaxConcurrent: 20, AutoRollback: true,
+		Settle: 10 * time.Minute, Substitute: true, MaxConcurrent: 20, AutoRollback: true, CanarySoak: time.Minute,
 		Values: groupspec.Values{"replicas": int64(2), "id": int64(9007199254740993), "tag": "1.10", "debug": false,
 			"day": "2026-01-02", "text": `é😀 "\`},
 		Overrides: []groupspec.Override{
@@ -46,7 +46,8 @@ func TestDecodeGroupFile_ReadsEverySetting(t *testing.T) {
 		},
 		Waves: []Wave{
 			{Selector: &groupspec.WaveSelector{Accounts: []string{"shop-canary"}}, Soak: 5 * time.Minute},
-			{Selector: &groupspec.WaveSelector{Labels: map[string]string{"region": "eu"}}, MaxConcurrent: 10},
+			{Selector: &groupspec.WaveSelector{Labels: map[string]string{"region": "eu"}}, MaxConcurrent: 10,
+				SkipSoak: true},
 			{Share: 0.29}, {Share: 1, Soak: time.Minute},
 		},
 	}
@@ -63,7 +64,7 @@ func TestDecodeGroupFile_ReadsEverySetting(t *testing.T) {
 func TestParseGroup_RestoresStoredDefinition(t *testing.T) {
 	const minimal = "name: shops\naccounts: [a]\n"
 	for _, file := range []string{completeGroupFile, minimal, minimal + "waves: []", minimal + "settle: 3m",
-		minimal + "settle: 0s"} {
+		minimal + "settle: 0s", minimal + "waves: [{size: 1, soak: 0s}, 10%]"} {
 		want, err := DecodeGroupFile("shops.yaml", []byte(file))
 		if err != nil {
 			t.Fatal(err)

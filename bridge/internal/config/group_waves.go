@@ -48,8 +48,11 @@ func (r *decoder) decodeWave(n *yaml.Node, path string, isLast bool) (w Wave) {
 		},
 		"accounts":      r.groupFieldDecoder(&selector.Accounts),
 		"labels":        r.groupFieldDecoder(&selector.Labels),
-		"soak":          r.groupFieldDecoder(&w.Soak),
 		"maxConcurrent": r.groupFieldDecoder(&w.MaxConcurrent),
+		"soak": func(path string, n *yaml.Node) {
+			r.groupFieldDecoder(&w.Soak)(path, n)
+			w.SkipSoak = w.Soak == 0
+		},
 	})
 	if len(selector.Accounts) > 0 {
 		r.validateAccountPatterns(n, path, selector.Accounts)

@@ -32,11 +32,11 @@ func TestLoad_ReadsGroups(t *testing.T) {
 `)
 	want := Groups{
 		{Name: "all", Accounts: []string{"*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}}, Settle: 3 * time.Minute,
-			LastWaveSettle: 30 * time.Minute},
+			LastWaveSettle: 30 * time.Minute, CanarySoak: time.Minute},
 		{Name: "eu", Accounts: []string{"eu-*"}, Except: []string{"eu-test"},
 			Waves: []Wave{{Accounts: 2}, {Share: 0.25}}, MaximumFailures: 3, SkipAbsent: true, Settle: time.Minute,
-			AwaitAbsent: 2 * time.Minute,
-			Zones:       []string{"eu-*"}, Labels: map[string]string{"env": "prod"}},
+			AwaitAbsent: 2 * time.Minute, CanarySoak: time.Minute,
+			Zones: []string{"eu-*"}, Labels: map[string]string{"env": "prod"}},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v %v", got, err)
@@ -46,7 +46,7 @@ func TestLoad_ReadsGroups(t *testing.T) {
 func TestParseGroup_UsesFileFormat(t *testing.T) {
 	g, err := ParseGroup(`{"name":"eu","accounts":["eu-*"],"waves":["1","10%"],"settle":"1m"}`)
 	want := Group{Name: "eu", Accounts: []string{"eu-*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
-		Settle: time.Minute}
+		Settle: time.Minute, CanarySoak: time.Minute}
 	if err != nil || !reflect.DeepEqual(g, want) {
 		t.Errorf("%+v %v", g, err)
 	}

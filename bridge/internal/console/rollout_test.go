@@ -112,7 +112,7 @@ func TestRolloutPage_FollowsAbortsAndRollsBackPipeline(t *testing.T) {
 	}
 	const id = "7c1e9f4a52d84b06a3f7e2c95d10b8a4"
 	const path = "/console/rollouts/" + id
-	f := newFakeFleet(t, `"waves":["all"]`, accounts...)
+	f := newFakeFleet(t, `"waves":[{"size":"all","soak":"0s"}]`, accounts...)
 	f.mustDeploy("3b9d01c6e7f24a58", checkoutDeployment("2.3.9", 6, "512Mi"))
 	f.mustDeploy("a84f52e0c19b7d36", checkoutDeployment("2.4.0", 6, "512Mi"))
 	for _, account := range []string{"shop-us-07", "shop-us-12"} {

@@ -20,9 +20,10 @@ var (
 		name: "pending rollbacks", indexName: "pending_grp_idx",
 		text: `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
  JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending = 1 AND c.state <> 'running'
- ORDER BY c.began DESC LIMIT ?`,
+ AND (c.state IN ('stopped', 'interrupted') OR c.seen < ` + nowExpression + ` - ?) ORDER BY c.began DESC LIMIT ?`,
 		postgresText: `SELECT c.id, c.grp, c.state FROM fairlead_group_previous p
- JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending AND c.state <> 'running' ORDER BY c.began DESC LIMIT ?`,
+ JOIN fairlead_group_change c ON c.id = p.id WHERE p.pending AND c.state <> 'running'
+ AND (c.state IN ('stopped', 'interrupted') OR c.seen < ` + nowExpression + ` - ?) ORDER BY c.began DESC LIMIT ?`,
 	}
 	clearPendingRollbackStmt = statement{
 		name: "clear pending rollback", indexName: "PRIMARY",
@@ -45,9 +46,11 @@ var (
 )
 
 // PendingRollbacks returns the rollouts that have ended or were interrupted, and whose PreviousState still has
-// RollbackPending. It returns no plans. The query uses the index pending_grp_idx.
-func (s *Store) PendingRollbacks(ctx context.Context) (list []Rollout, err error) {
-	err = s.eachRow(ctx, pendingRollbacksStmt.in(s.dialect).text, []any{maxStatementRows}, func(rows *sql.Rows) error {
+// RollbackPending. It omits a successful rollout until successDelay has passed, because its stage can still fail. It
+// returns no plans. The query uses the index pending_grp_idx.
+func (s *Store) PendingRollbacks(ctx context.Context, successDelay time.Duration) (list []Rollout, err error) {
+	args := []any{successDelay.Milliseconds(), maxStatementRows}
+	err = s.eachRow(ctx, pendingRollbacksStmt.in(s.dialect).text, args, func(rows *sql.Rows) error {
 		var r Rollout
 		err := rows.Scan(&r.ID, &r.Group, &r.State)
 		list = append(list, r)

@@ -86,20 +86,21 @@ func testRollbacks(t *testing.T, d *storetest.DB) {
 			}
 		}
 	}
-	for _, state := range []string{"running", "stopped"} {
+	for _, state := range []string{"running", "stopped", "complete"} {
 		header := previousState(state, "", "", "x")
 		header.RollbackPending = true
 		must.NoError(t, s.PutPreviousStates(ctx, []store.PreviousState{header}))
 		must.NoError(t, s.CreateRollout(ctx, newRollout(state, "shops", state, 0)))
 	}
-	expect("pending", 1)(s.PendingRollbacks(ctx))
+	expect("pending", 1)(s.PendingRollbacks(ctx, time.Hour))
+	expect("pending or successful", 2)(s.PendingRollbacks(ctx, -time.Second))
 	must.NoError(t, s.ClearPendingRollback(ctx, "stopped"))
-	expect("cleared", 0)(s.PendingRollbacks(ctx))
+	expect("cleared", 0)(s.PendingRollbacks(ctx, time.Hour))
 
 	rollback := newRollout("back", "shops", "stopped", 0)
 	rollback.Verb = store.RollbackVerb
 	must.NoError(t, s.CreateRollout(ctx, rollback))
-	expect("recent", 2)(s.RecentRollouts(ctx, "shops", 10))
+	expect("recent", 3)(s.RecentRollouts(ctx, "shops", 10))
 	expect("by ID", 2)(s.RolloutsByID(ctx, []string{"back", "stopped", "missing"}))
 	expect("finished", 0)(s.AbandonedRollbacks(ctx, -time.Second))
 	previousOwner := rollback.Owner

@@ -48,7 +48,11 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (AbortResul
 		if result.Effects[id] != "" {
 			continue
 		}
-		switch record, err := g.findRecord(ctx, id); {
+		record, err := g.findRecord(ctx, id)
+		if record != nil && record.isAwaitedByStage() { // No bridge runs the rollout, so none would see the request.
+			err = g.endAbandonedRollout(ctx, record)
+		}
+		switch {
 		case err != nil:
 			g.Log.Warn("cannot read an aborted rollout", "group", group, "rollout", id, "error", err.Error())
 		case record == nil:

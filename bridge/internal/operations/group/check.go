@@ -50,12 +50,16 @@ type objectStatus struct {
 	result *rollout.Result
 	// live is nil if the object could not be read or does not exist.
 	live plan.Object
+	// restartCount is the agent's count of container restarts in a workload, or nil.
+	restartCount *uint64
 	// The remaining fields are set only for a progressing object. resourceVersion is empty if the object could not be
 	// read.
 	problem         rollout.Problem
 	resourceVersion string
 	// failsAt is when fail-after expires for a current cause. It is zero if there is no such cause.
 	failsAt time.Time
+	// healthyAt is when the containers will have stayed up for long enough. It is zero if there is another problem.
+	healthyAt time.Time
 }
 
 // failsBefore reports whether fail-after expires for the object before t. A zero t means never.
@@ -66,9 +70,12 @@ func (o objectStatus) failsBefore(t time.Time) bool {
 // waitUntilHealthy waits until every awaited object in a member is healthy and every object still has the rollout's
 // change.
 func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
-	report func(rollout.Problem)) rollout.Result {
+	report func(rollout.Problem)) (result rollout.Result) {
 	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member), reportProgress: report}
-	defer e.setMemberDetail(a.Member, c.detail)
+	defer func() {
+		c.detail.WasHealthy = c.detail.WasHealthy || result.Code == rollout.Success
+		e.setMemberDetail(a.Member, c.detail)
+	}()
 	if c.detail.firstCheckAt.IsZero() {
 		c.detail.firstCheckAt = time.Now()
 	}
@@ -166,7 +173,7 @@ func (c *healthChecker) readCurrentStatus(ctx context.Context, step plan.Step) o
 	t := c.detail.Objects[step.Ref.Key()]
 	version := t.unobservedVersion
 	if version == "" {
-		return c.readObjectStatus(ctx, step, "", 0)
+		return c.readHealth(ctx, step, "", 0)
 	}
 	t.unobservedVersion = ""
 	c.detail.Objects[step.Ref.Key()] = t
@@ -176,7 +183,7 @@ func (c *healthChecker) readCurrentStatus(ctx context.Context, step plan.Step) o
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		wait = min(wait, time.Until(deadline)/2)
 	}
-	return c.readObjectStatus(ctx, step, version, wait)
+	return c.readHealth(ctx, step, version, wait)
 }
 
 // awaitChange returns an object's latest status when the object changes, when its fail-after limit expires, or at the
@@ -186,14 +193,42 @@ func (c *healthChecker) awaitChange(ctx context.Context, step plan.Step, last ob
 	if last.failsBefore(until) {
 		until = last.failsAt
 	}
+	if !last.healthyAt.IsZero() && last.healthyAt.Before(until) {
+		until = last.healthyAt
+	}
 	start := time.Now()
-	o := c.readObjectStatus(ctx, step, last.resourceVersion, time.Until(until))
+	o := c.readHealth(ctx, step, last.resourceVersion, time.Until(until))
 	if o.result == nil && (o.resourceVersion == last.resourceVersion || o.resourceVersion == "") {
 		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected or too old to support
 		// watching.
 		_ = backoff.Sleep(ctx, retryInterval-time.Since(start)) // The caller checks ctx.
 	}
 	return o
+}
+
+// readHealth is like readObjectStatus, but also compares the object with the time when its member became healthy.
+func (c *healthChecker) readHealth(ctx context.Context, step plan.Step, afterVersion string,
+	wait time.Duration) objectStatus {
+	key, o := step.Ref.Key(), c.readObjectStatus(ctx, step, afterVersion, wait)
+	switch isHealthy := o.result != nil && o.result.Code == rollout.Success; {
+	case o.live == nil || !isHealthy && (o.result != nil || !c.detail.WasHealthy):
+		return o
+	case !c.detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
+		c.updateSoak(key, func(s *soakedObject) { s.Restarts = nil })
+	case !isHealthy && !o.problem.IsDegraded && c.detail.Objects[key].Soak.isOnlyScaling(o.live):
+		o.result = &rollout.Result{Code: rollout.Success}
+	}
+	if !c.isNewRevision(key) {
+		return o
+	}
+	switch r := c.checkRestarts(ctx, key, o); r.Code {
+	case rollout.Success:
+		return o
+	case rollout.Unknown:
+		return objectStatus{problem: r.Problem}
+	default:
+		return objectStatus{result: &r}
+	}
 }
 
 // readObjectStatus reads and assesses a step's object. If afterVersion is set, the agent first waits for up to wait
@@ -227,7 +262,8 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		c.detail.Objects[key] = t
 	}
 	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
-		return objectStatus{result: &rollout.Result{Code: verdict, Problem: problemf(format, args...)}, live: live}
+		return objectStatus{result: &rollout.Result{Code: verdict, Problem: problemf(format, args...)}, live: live,
+			restartCount: a.outcome.RestartCount}
 	}
 	switch {
 	case live == nil && t.Ref.IsJobOrPod():
@@ -258,10 +294,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
 			live.NestedObject("status").StringField("phase") == "Succeeded"
-		if t.Ref.IsController() {
-			ready, _ := countPods(live)
-			t.Soak.ReadyPods = &ready
-		}
+		t.Soak = t.Soak.withHealthyState(live)
 		c.detail.Objects[key] = t
 		return finalResult(rollout.Success, "")
 	case health.Failed:
@@ -270,10 +303,13 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		}
 		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
 	}
-	o := objectStatus{live: live, problem: problem,
+	o := objectStatus{live: live, problem: problem, restartCount: a.outcome.RestartCount,
 		resourceVersion: live.NestedObject("metadata").StringField("resourceVersion")}
 	if status.TimeUntilFailure > 0 {
 		o.failsAt = time.Now().Add(status.TimeUntilFailure)
+	}
+	if status.TimeUntilHealthy > 0 {
+		o.healthyAt = time.Now().Add(status.TimeUntilHealthy)
 	}
 	return o
 }

@@ -14,11 +14,13 @@
 //  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
 //  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
 //  4. dryrun.go validates the change in every member, and waves.go then divides the members into waves.
-//     dryrun_diff.go reports what the change does in each member (package diff).
+//     dryrun_diff.go reports what the change does in each member (package diff), and revision.go finds the new pod
+//     templates.
 //  5. save.go writes the journal, updates the desired state (desired.go) and orders overlapping rollouts (order.go).
 //  6. apply.go changes a member. After a takeover, apply_resume.go completes the steps that were in flight.
 //  7. check.go waits until the member is healthy. After the wave, soak.go and soak_pods.go check that it stays healthy.
 //  8. finish.go reports the result, with the commands' output (output.go).
+//  9. stage_wait.go reverses a success if Orca's own wait then fails the stage.
 //
 // A rollback undoes a rollout (package rollback). rollback_capture.go and rollback_desired.go store the previous state
 // (rollback_store.go), and rollback_preflight.go checks that they can. rollback.go starts a rollback of the rollout

@@ -22,6 +22,9 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	detail := e.memberDetail(member)
 	changes := &memberDiff{groups: e.groups, member: member, objects: map[string]*objectDiff{}}
 	result := e.dryRunPlan(ctx, member, detail, changes)
+	if result.Code == rollout.Success {
+		e.recordNewRevisions(member, detail, changes)
+	}
 	e.recordClaims(member, detail)
 	if result.Code == rollout.Success {
 		result = e.checkPreviousState(ctx, member)

@@ -31,7 +31,9 @@ type execution struct {
 	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
 	// in this map. If the map is nil, an undo rolls back all members.
 	undoableChanges map[string][]trackedObject
-	takenOver       atomic.Bool
+	// isUnproven is true for the key of each workload whose last rollout did not succeed.
+	isUnproven map[string]bool
+	takenOver  atomic.Bool
 	// anyMemberDisconnected is true if a member failed because its agent is disconnected.
 	anyMemberDisconnected atomic.Bool
 	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.

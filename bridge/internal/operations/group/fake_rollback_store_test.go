@@ -37,9 +37,10 @@ func (*fakeBridge) PrunePreviousStates(context.Context, time.Duration, time.Dura
 	return nil
 }
 
-func (b *fakeBridge) PendingRollbacks(ctx context.Context) ([]store.Rollout, error) {
+func (b *fakeBridge) PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Pending", func(r *journalRow) bool {
-		return r.State != "running" && b.previous[store.PreviousState{RolloutID: r.ID}.SecretName()].RollbackPending
+		return r.State != "running" && (needsRollback(r.Rollout) || time.Since(r.updatedAt) > successDelay) &&
+			b.previous[store.PreviousState{RolloutID: r.ID}.SecretName()].RollbackPending
 	})
 }
 

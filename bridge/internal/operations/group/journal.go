@@ -104,6 +104,12 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 		if c.Verb == store.RollbackVerb { // RunRollbacks resumes it.
 			continue
 		}
+		if r, err := g.decodeRecord(ctx, c); err == nil && r.isAwaitedByStage() {
+			if err := g.endAbandonedRollout(ctx, r); err != nil {
+				return err
+			}
+			continue
+		}
 		switch planning, err := g.mayBePlanning(ctx, c); {
 		case err != nil:
 			return err

@@ -59,11 +59,11 @@ func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s
 		if err != nil {
 			return pipelineState{}, err
 		}
+		isPartial := r.state.Outcome == rollout.Partial || r.isUnfinished() && r.isAwaitedByStage()
 		for _, m := range r.state.Members {
 			leftBehind := m.Phase == rollout.Failed || m.Phase == rollout.Skipped
 			switch {
-			case leftBehind && r.state.Outcome == rollout.Partial && !slices.Contains(r.summary.ExcludedMembers,
-				m.Name):
+			case leftBehind && isPartial && !slices.Contains(r.summary.ExcludedMembers, m.Name):
 				if _, alreadyExcluded := s.excludedMembers[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
 					s.failedMemberCount++
 				}

@@ -40,45 +40,67 @@ func (g *Groups) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	if err := authorize(ctx, g.Accounts, actionRead, members...); err != nil {
 		return groupFailure(r, err), nil, nil
 	}
-	outcome, health := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout, output)
-	return outcome, health, nil
+	// Without the journal, a stage could succeed while its rollout is rolled back, or fail without a rollback.
+	wait, err := g.findStageWait(ctx, r.Name, op.GetGet())
+	switch {
+	case err != nil && r.AutoRollback:
+		return groupFailure(r, err), nil, nil
+	case wait != nil && wait.hasFailed():
+		return wait.writeFailure(output)
+	}
+	status := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout)
+	if wait != nil {
+		if status.health, err = wait.record(ctx, status.readings, status.health); err != nil {
+			return groupFailure(r, err), nil, nil
+		}
+	}
+	_, _ = output.Write(status.object) // A write error means that the caller has disconnected.
+	return status.outcome, status.health, nil
+}
+
+// mergedStatus is the result of reading an object from all members. If the read has failed, it has only an outcome.
+type mergedStatus struct {
+	outcome  *linkv1.Outcome
+	readings []healthcheck.Reading
+	// object is the least healthy copy. health is that copy's health with the reasons of all members in the same state.
+	object []byte
+	health *clouddriverv1.Health
 }
 
 // checkMembers reads an object with its causes from the members (see read_verified.go), and holds the read for up to
-// holdTimeout. It writes the least healthy copy to output, and returns that copy's health with the reasons of all
-// members in the same state.
+// holdTimeout.
 func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
-	holdTimeout time.Duration, output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health) {
+	holdTimeout time.Duration) mergedStatus {
 	found, failure, release := g.readRemainingMembers(ctx, time.Time{}, r, members, op, g.checker.WithDiagnosis,
 		g.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {
-		return failure, nil
+		return mergedStatus{outcome: failure}
 	}
 	readings, err := g.assessMembers(found)
 	if err != nil {
-		return groupFailure(r, err), nil
+		return mergedStatus{outcome: groupFailure(r, err)}
 	}
 	// A hold keeps the members' responses in memory, so leave half of the shared buffer to other reads.
 	if g.bufferedBytes.Load() <= limits.GroupOutputBytes/2 {
 		g.checker.HoldRead(ctx, op, holdTimeout, readings)
 	}
 	if !slices.ContainsFunc(readings, func(m healthcheck.Reading) bool { return m.IsAssessed() }) {
-		return readings[0].Outcome, nil // The object was deleted from every member during the hold.
+		return mergedStatus{outcome: readings[0].Outcome} // The object was deleted from every member during the hold.
 	}
 	readings = slices.DeleteFunc(readings, func(m healthcheck.Reading) bool { return m.IsNotFound() })
 	worst := leastHealthy(readings)
 	merged, err := withMemberAnnotation(worst)
 	if err != nil {
-		return groupFailure(r, err), nil
+		return mergedStatus{outcome: groupFailure(r, err)}
 	}
-	_, _ = output.Write(merged) // A write error means that the caller has disconnected.
 	health := g.checker.Report(ctx, &worst)
 	if health != nil {
 		health.Reason = summarizeReasons(worst, readings)
 		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
 	}
-	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, health
+	return mergedStatus{outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, readings: readings, object: merged,
+		health: health}
 }
 
 // mergeObjects returns the least healthy of the members' objects.

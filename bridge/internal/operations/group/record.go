@@ -34,6 +34,8 @@ type rolloutSummary struct {
 	// AutoRollback is nil in a row that an older bridge wrote.
 	Application  string `json:"application,omitempty"`
 	AutoRollback *bool  `json:"autoRollback,omitempty"`
+	// AwaitedObjects are the objects that Orca's own wait found unhealthy after the rollout had succeeded.
+	AwaitedObjects []plan.Ref `json:"awaited,omitempty"`
 	// Diff is the result of the preflight. It has only the values that viewers may see (diff.Public).
 	Diff *diff.Report `json:"diff,omitempty"`
 	// Rollback is set only in the row of a rollback.
@@ -48,6 +50,8 @@ type rolloutDetail struct {
 	ClaimedObjects map[string]string        `json:"claims,omitempty"`
 	DeletedObjects map[string]bool          `json:"deleted,omitempty"`
 	Members        map[string]*memberDetail `json:"members,omitempty"`
+	// NewRevisions is the set of keys of the workloads that get a new pod template in any member (see revision.go).
+	NewRevisions map[string]bool `json:"newRevisions,omitempty"`
 	// Values holds the values that the rollout started with. It is nil if the rollout does not substitute.
 	Values *substitution.Snapshot `json:"values,omitempty"`
 	// IsPartialUndo is true if the rollout is an undo that rolls back only the members that an incomplete rollout
@@ -82,6 +86,10 @@ type memberDetail struct {
 	StartedAt       time.Time `json:"startedAt,omitzero"`
 	// Objects maps the key of each step's object (plan.Ref.Key) to its fingerprints.
 	Objects map[string]trackedObject `json:"objects,omitempty"`
+	// WasHealthy is true once the member has passed a health check. Restarts count from then on.
+	WasHealthy bool `json:"wasHealthy,omitempty"`
+	// runningWorkloads has the keys of the workloads that have pods after the change. Only the preflight sets it.
+	runningWorkloads []string
 	// firstCheckAt is when this bridge began to check the member's health. It is not stored, because bridges do not
 	// share a clock.
 	firstCheckAt time.Time
@@ -201,6 +209,23 @@ func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*journalR
 		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
 	}
 	return r, nil
+}
+
+// saveRecord stores a modified state of a rollout that no execution runs.
+func (g *Groups) saveRecord(ctx context.Context, r *journalRecord) error {
+	r.summary.State = &r.state
+	r.summary.Error, r.summary.Warnings = resultMessages(r.row.Group, r.state, false)
+	content, err := json.Marshal(r.summary)
+	if err != nil {
+		return err
+	}
+	r.row.State, r.row.Plan, r.row.EncryptedOutput = string(r.state.Outcome), string(content), nil
+	r.row.SaveSequence++
+	owned, err := g.Journal.SaveRollout(ctx, r.row)
+	if err == nil && !owned {
+		return errTakenOver
+	}
+	return err
 }
 
 // isUnfinished reports whether the rollout can still be resumed.

@@ -76,7 +76,7 @@ func (g *Groups) findAbandonedRollbacks(ctx context.Context) (ids []string, err 
 			ids = append(ids, report.RolloutID)
 		}
 	}
-	pending, err := g.Rollbacks.PendingRollbacks(ctx)
+	pending, err := g.Rollbacks.PendingRollbacks(ctx, stageWaitTTL)
 	for _, row := range pending {
 		if needsRollback(row) {
 			ids = append(ids, row.ID)

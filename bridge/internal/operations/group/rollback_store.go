@@ -33,7 +33,7 @@ type RollbackStore interface {
 	PreviousStates(ctx context.Context, id, account string) ([]store.PreviousState, error)
 	PrunePreviousStates(ctx context.Context, minAge, maxAge time.Duration, maxBytes int64) error
 
-	PendingRollbacks(ctx context.Context) ([]store.Rollout, error)
+	PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]store.Rollout, error)
 	ClearPendingRollback(ctx context.Context, id string) error
 	AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
 	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)

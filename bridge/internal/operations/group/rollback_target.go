@@ -1,9 +1,9 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -84,6 +84,10 @@ func (g *Groups) endAbandonedRollout(ctx context.Context, r *journalRecord) erro
 	if r, err = g.findRecord(ctx, r.row.ID); err != nil || r == nil {
 		return err
 	}
+	if r.row.Owner = owner; r.isAwaitedByStage() {
+		return g.stopAwaitedRollout(ctx, r, cmp.Or(r.row.StopReason, fmt.Sprintf("Orca stopped waiting while %s was "+
+			"not healthy; the stage timed out, or the pipeline was canceled or paused", r.summary.AwaitedObjects[0])))
+	}
 	r.state.Outcome, r.state.Stopping, r.state.Reason = rollout.Stopped, false, interruptedReason
 	for i, m := range r.state.Members {
 		if m.Phase == rollout.Applying {
@@ -91,15 +95,5 @@ func (g *Groups) endAbandonedRollout(ctx context.Context, r *journalRecord) erro
 			r.state.Members[i].Reason = "outcome unknown: the bridge stopped during the change"
 		}
 	}
-	summary := r.summary
-	summary.State = &r.state
-	summary.Error, summary.Warnings = resultMessages(r.row.Group, r.state, false)
-	content, err := json.Marshal(summary)
-	if err != nil {
-		return err
-	}
-	r.row.Owner, r.row.State, r.row.Plan, r.row.EncryptedOutput = owner, string(rollout.Stopped), string(content), nil
-	r.row.SaveSequence++
-	_, err = g.Journal.SaveRollout(ctx, r.row)
-	return err
+	return g.saveRecord(ctx, r)
 }

@@ -18,17 +18,44 @@ import (
 // concurrent operations. An object beyond the limit is read once in each check instead.
 const maxSoakWatches = 8
 
-// soakedObject is what a rollout remembers about an object between the checks of a soak.
+// soakedObject is what a rollout remembers about an object from the time when it was healthy.
 type soakedObject struct {
 	// ReadyPods is the number of ready pods when a workload was last healthy. It is nil for other objects.
 	ReadyPods *int64 `json:"readyPods,omitempty"`
+	// DesiredPods is the number of desired pods at that time.
+	DesiredPods int64 `json:"desiredPods,omitempty"`
 	// Restarts has the restart count of each container that has restarted, by pod UID and container name. It is nil
 	// until the pods have been read. It is stored, so that a resumed rollout finds the crashes that no bridge has seen.
 	Restarts map[string]int64 `json:"restarts,omitzero"`
 
-	restartsReadAt time.Time
+	// readyPodUIDs is the set of pods that were ready when a soak last listed the pods of the healthy workload.
+	readyPodUIDs map[string]bool
+	podsListedAt time.Time
 	// healthyVersion is the resourceVersion at the end of the previous check, if that check succeeded.
 	healthyVersion string
+}
+
+// withHealthyState returns s with the pod counts of a healthy object.
+func (s soakedObject) withHealthyState(live plan.Object) soakedObject {
+	ready, desired := countPods(live)
+	s.DesiredPods = desired
+	if live.Ref().IsController() || ready > 0 {
+		s.ReadyPods = &ready
+	}
+	return s
+}
+
+// isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
+func (s soakedObject) isOnlyScaling(live plan.Object) bool {
+	ready, desired := countPods(live)
+	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
+}
+
+func (s soakedObject) restartCount() (sum uint64) {
+	for _, count := range s.Restarts {
+		sum += uint64(count)
+	}
+	return sum
 }
 
 // soakMember checks that the awaited objects of a member are healthy during all of a.Duration.
@@ -100,7 +127,7 @@ func (c *healthChecker) watchObjects(ctx context.Context, steps []plan.Step, end
 			c.detail.Objects[step.Ref.Key()] = t
 		}
 		if r := results[i]; r.Code != rollout.Success && (worst.Code == rollout.Success ||
-			worst.Code == rollout.Unknown && r.Code != rollout.Unknown) {
+			worst.Code == rollout.Unknown && (r.Code != rollout.Unknown || r.PodsWereReplaced)) {
 			worst = r
 		}
 	}
@@ -117,13 +144,13 @@ func (c *healthChecker) soakObject(ctx context.Context, step plan.Step, duration
 	for {
 		start := time.Now()
 		o := c.readObjectStatus(ctx, step, version, time.Until(end))
-		if r := c.assessSoakStatus(key, o); r.Code != rollout.Success {
+		if r := c.assessSoakStatus(ctx, key, o); r.Code != rollout.Success {
 			return r
 		}
 		previous := version
 		version = o.live.NestedObject("metadata").StringField("resourceVersion")
 		done := !time.Now().Before(end) || c.detail.Objects[key].RanToCompletion
-		if r := c.checkRestarts(ctx, key, o.live, done && isLast); r.Code != rollout.Success {
+		if r := c.checkSoakedPods(ctx, key, o, done && isLast); r.Code != rollout.Success {
 			return r
 		}
 		if done {
@@ -138,17 +165,26 @@ func (c *healthChecker) soakObject(ctx context.Context, step plan.Step, duration
 }
 
 // assessSoakStatus returns what the status of an object means for a soak.
-func (c *healthChecker) assessSoakStatus(key string, o objectStatus) rollout.Result {
+func (c *healthChecker) assessSoakStatus(ctx context.Context, key string, o objectStatus) rollout.Result {
 	switch {
 	case o.result != nil:
 		return *o.result
 	case o.live == nil:
 		return unknownHealth(o.problem)
 	}
-	// A workload that has lost no ready pod is only scaling, for example because of an autoscaler or a new node. That
-	// is neither a failure nor proof of health.
-	before := c.detail.Objects[key].Soak.ReadyPods
-	if ready, desired := countPods(o.live); before != nil && ready >= min(*before, desired) {
+	pods, r := c.readPods(ctx, key, o.live)
+	if r.Code != rollout.Success {
+		return r
+	}
+	c.updateSoak(key, func(s *soakedObject) { s.podsListedAt = time.Time{} })
+	// An autoscaler, a new node or a drain is neither a failure nor proof of health. In each case, the pods that were
+	// ready and still exist remain ready.
+	s := c.detail.Objects[key].Soak
+	ready, needed := countPods(o.live)
+	if pods != nil {
+		needed = min(needed, countRemainingPods(s.readyPodUIDs, pods))
+	}
+	if s.isOnlyScaling(o.live) || s.ReadyPods != nil && ready >= min(*s.ReadyPods, needed) {
 		return unknownHealth(o.problem)
 	}
 	return rollout.Result{Problem: o.problem}

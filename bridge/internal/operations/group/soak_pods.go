@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,45 +14,101 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file finds the containers that restart during a soak. The status of a workload is not enough: a container can
-// restart between two reads, or so quickly that its pod stays ready.
+// This file finds the containers that restart and the pods that are replaced after a workload has become healthy. The
+// status of a workload is not enough: a container can restart between two reads, or so quickly that its pod stays
+// ready.
 
-// restartCheckInterval is how often a soak lists the pods of a workload, in addition to its start and its end.
-const restartCheckInterval = 30 * time.Second
+// podListInterval is how often a soak lists the pods of a workload, in addition to its start and its end.
+const podListInterval = 30 * time.Second
 
-// checkRestarts fails if a container of a workload has restarted since the soak first read the workload's pods. Unless
-// force is true, it does nothing if the pods were read recently.
-func (c *healthChecker) checkRestarts(ctx context.Context, key string, live plan.Object, force bool) rollout.Result {
-	t := c.detail.Objects[key]
-	if !t.Ref.IsWorkload() || t.RanToCompletion || !force && time.Since(t.Soak.restartsReadAt) < restartCheckInterval {
+// checkRestarts is like readPods, but lists no pods if the agent has found no restart.
+func (c *healthChecker) checkRestarts(ctx context.Context, key string, o objectStatus) rollout.Result {
+	if o.restartCount != nil && *o.restartCount == 0 {
+		c.updateSoak(key, func(s *soakedObject) { s.Restarts = map[string]int64{} })
 		return rollout.Result{Code: rollout.Success}
+	}
+	_, r := c.readPods(ctx, key, o.live)
+	return r
+}
+
+// checkSoakedPods checks that the pods of a healthy workload have not restarted, and have not all been replaced. Unless
+// force is true, it does nothing if the pods were read recently and the agent has found no new restart.
+func (c *healthChecker) checkSoakedPods(ctx context.Context, key string, o objectStatus, force bool) rollout.Result {
+	t := c.detail.Objects[key]
+	force = force || o.restartCount != nil && *o.restartCount > t.Soak.restartCount()
+	if !force && time.Since(t.Soak.podsListedAt) < podListInterval {
+		return rollout.Result{Code: rollout.Success}
+	}
+	pods, r := c.readPods(ctx, key, o.live)
+	if r.Code != rollout.Success {
+		return r
+	}
+	ready := map[string]bool{}
+	for _, pod := range pods {
+		if hasCondition(pod, "Ready") && !isDisrupted(pod) {
+			ready[uidOf(pod)] = true
+		}
+	}
+	c.updateSoak(key, func(s *soakedObject) { s.readyPodUIDs, s.podsListedAt = ready, time.Now() })
+	if pods != nil && len(t.Soak.readyPodUIDs) > 0 && countRemainingPods(t.Soak.readyPodUIDs, pods) == 0 {
+		r = unknownHealth(problemf("%s: all pods were replaced", t.Ref))
+		r.PodsWereReplaced = true
+	}
+	return r
+}
+
+// readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
+// the previous call.
+func (c *healthChecker) readPods(ctx context.Context, key string, live plan.Object) ([]plan.Object, rollout.Result) {
+	t, success := c.detail.Objects[key], rollout.Result{Code: rollout.Success}
+	if t.RanToCompletion || !t.Ref.IsWorkload() && !hasPodTemplate(live) {
+		return nil, success
 	}
 	pods, a := c.listPods(ctx, live)
 	if a.failedWith("Forbidden") || errors.Is(a.err, errOutputTooLong) {
-		// A retry cannot succeed, so rely on the workload's status, like every other health check.
-		c.updateSoak(key, func(s *soakedObject) { s.restartsReadAt = time.Now() })
-		return rollout.Result{Code: rollout.Success}
+		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
 	}
 	if !a.ok() {
-		return unknownHealth(problemf("%s: cannot list pods: %s", t.Ref, a.toProblem(nil, false).Reason))
+		return nil, unknownHealth(problemf("%s: cannot list pods: %s", t.Ref, a.toProblem(nil, false).Reason))
 	}
 	restarts := map[string]int64{}
 	for _, pod := range pods {
 		status := pod.NestedObject("status")
 		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
-			name, count := container.StringField("name"), container.IntField("restartCount")
-			id := pod.NestedObject("metadata").StringField("uid") + "/" + name
+			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
 			if t.Soak.Restarts != nil && count > t.Soak.Restarts[id] {
-				return rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
+				return nil, rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
 			}
 			if count > 0 {
 				restarts[id] = count
 			}
 		}
 	}
-	c.updateSoak(key, func(s *soakedObject) { s.Restarts, s.restartsReadAt = restarts, time.Now() })
-	return rollout.Result{Code: rollout.Success}
+	c.updateSoak(key, func(s *soakedObject) { s.Restarts = restarts })
+	return pods, success
 }
+
+// countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
+func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
+	for _, pod := range pods {
+		if uids[uidOf(pod)] && !isDisrupted(pod) {
+			n++
+		}
+	}
+	return n
+}
+
+// isDisrupted reports whether the cluster ends a pod, as in a drain, a preemption or a node shutdown. A pod that is
+// evicted for exceeding its own limits does not have this condition.
+func isDisrupted(pod plan.Object) bool { return hasCondition(pod, "DisruptionTarget") }
+
+func hasCondition(pod plan.Object, conditionType string) bool {
+	return slices.ContainsFunc(pod.NestedObject("status").ListField("conditions"), func(c plan.Object) bool {
+		return c.StringField("type") == conditionType && c.StringField("status") == "True"
+	})
+}
+
+func uidOf(o plan.Object) string { return o.NestedObject("metadata").StringField("uid") }
 
 // sidecarStatuses returns the statuses of the init containers that keep running. The other init containers do not
 // count, because a pod that is added during the soak may retry them.
@@ -68,21 +125,27 @@ func restartProblem(workload plan.Ref, pod, container plan.Object) rollout.Probl
 	cause := fmt.Sprintf("container %.63q restarted", container.StringField("name"))
 	if exit := container.NestedObject("lastState", "terminated"); exit != nil {
 		cause += fmt.Sprintf(", last exit code %d", exit.IntField("exitCode"))
+		if exit.StringField("reason") == "OOMKilled" {
+			cause += ", out of memory (OOMKilled)"
+		}
 	}
 	return rollout.Problem{Reason: fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
 		Summary: fmt.Sprintf("%s: %s", workload, cause)}
 }
 
-// listPods returns the pods of a workload, except those that are being deleted.
+// listPods returns the pods of a workload, except those that are being deleted. The list is nil if the workload has no
+// selector.
 func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pods []plan.Object, a memberResult) {
-	ref, selector := workload.Ref(), workload.NestedObject("spec", "selector")
+	ref := workload.Ref()
+	// An Argo Rollout that refers to a Deployment has its selector only in its status.
+	selector := cmp.Or(workload.PodSelector(), workload.NestedObject("status").StringField("selector"))
 	switch {
 	case ref.HasKind("pod"):
 		return []plan.Object{workload}, successResult(c.memberName)
-	case selector == nil:
+	case selector == "" && workload.NestedObject("spec", "selector") == nil:
 		return nil, successResult(c.memberName)
 	}
-	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: workload.PodSelector()}
+	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector}
 	a = c.groups.runOnMember(ctx, c.memberName,
 		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: callerOf(ctx)}, false)
 	if !a.ok() {
@@ -90,7 +153,7 @@ func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pod
 	}
 	var response plan.Object
 	response, a.err = a.decodeObject()
-	return slices.DeleteFunc(response.ListField("items"), func(pod plan.Object) bool {
+	return slices.DeleteFunc(append([]plan.Object{}, response.ListField("items")...), func(pod plan.Object) bool {
 		return !isPodOf(pod, ref) || pod.NestedObject("metadata")["deletionTimestamp"] != nil
 	}), a
 }
@@ -101,9 +164,10 @@ func isPodOf(pod plan.Object, workload plan.Ref) bool {
 	return slices.ContainsFunc(pod.NestedObject("metadata").ListField("ownerReferences"),
 		func(owner plan.Object) bool {
 			name := owner.StringField("name")
-			// A Deployment names each ReplicaSet after the hash of its pod template.
-			if workload.HasKind("deployment") {
-				name = strings.TrimSuffix(name, "-"+pod.Labels()["pod-template-hash"])
+			// A Deployment or an Argo Rollout names each ReplicaSet after the hash of its pod template.
+			if labels := pod.Labels(); !workload.HasKind("replicaSet") {
+				hash := cmp.Or(labels["rollouts-pod-template-hash"], labels["pod-template-hash"])
+				name = strings.TrimSuffix(name, "-"+hash)
 			}
 			return name == workload.Name
 		})

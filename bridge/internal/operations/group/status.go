@@ -91,7 +91,7 @@ func (g *Groups) findRollbacksOrPending(ctx context.Context, rows []store.Rollou
 	reports := map[string]*rollback.Report{}
 	// Read the pending rollbacks first, so that a rollback that starts between the two queries is not missed.
 	if slices.ContainsFunc(rows, needsRollback) {
-		pending, err := g.Rollbacks.PendingRollbacks(ctx)
+		pending, err := g.Rollbacks.PendingRollbacks(ctx, stageWaitTTL)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +138,7 @@ func (r *journalRecord) statusReason() string {
 		return interruptedReason
 	case r.isUnfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
-	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
+	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL && !r.isAwaitedByStage():
 		return fmt.Sprintf("no progress from bridge %s, its Clouddriver or Fiat for %s", r.row.Bridge,
 			r.row.HeartbeatAge.Round(time.Second))
 	case r.isUnfinished():

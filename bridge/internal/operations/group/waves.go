@@ -44,6 +44,9 @@ func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsL
 		s.WaveProblem = permissionProblem(members)
 	}
 	for _, wave := range assignment.Split(accountNames(members)) {
+		if len(s.Waves) == 0 {
+			wave.Soak += spec.DefaultSoak(wave.Wave)
+		}
 		if len(wave.Members) > 0 {
 			s.Waves, s.WaveSettings = append(s.Waves, wave.Members), append(s.WaveSettings, wave.Wave)
 		}
@@ -52,7 +55,10 @@ func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsL
 
 // wavePlanner plans the waves of a new rollout. It holds all its inputs, so that the state machine can call it.
 type wavePlanner struct {
+	spec       *groupspec.Spec
 	assignment groupspec.WaveAssignment
+	// runsNewRevision reports whether a member has pods of a new revision after the change.
+	runsNewRevision func(member string) bool
 	// soaks is false if the rollout leaves nothing running that a soak could check.
 	soaks bool
 	// isUndo is true if the rollout restores an earlier revision. A missing canary must not block that recovery.
@@ -66,19 +72,23 @@ type wavePlanner struct {
 func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
 	all, _ := e.groups.Accounts.List()
 	assignment, err := assignWaves(e.spec, membersOf(e.spec, all))
-	planner := wavePlanner{assignment: assignment, isUndo: e.isUndo()}
+	planner := wavePlanner{spec: e.spec, assignment: assignment, isUndo: e.isUndo(),
+		runsNewRevision: func(member string) bool {
+			return slices.ContainsFunc(e.memberDetail(member).runningWorkloads, e.isNewRevision)
+		}}
 	if planner.isUndo { // Rolling back an undo would reinstall the version that it removes.
 		e.detail.AutoRollback = false
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		planner.timeout = time.Until(deadline)
 	}
-	if e.spec.TotalSoak() > 0 {
-		planner.soaks = !planner.isUndo && e.verb != disableVerb && e.hasStep(e.needsSoak)
-		if !planner.soaks {
-			e.reportProgressLine("group " + e.spec.Name + ": no soak, because this stage does not start or update " +
-				"a long-running workload, or only undoes a rollout")
-		}
+	planner.soaks = !planner.isUndo && e.verb != disableVerb && e.hasStep(e.needsSoak)
+	if planner.soaks && e.spec.Settle > 0 {
+		e.findUnprovenWorkloads(ctx)
+	}
+	if !planner.soaks && e.spec.TotalSoak() > 0 {
+		e.reportProgressLine("group " + e.spec.Name + ": no soak, because this stage does not start or update " +
+			"a long-running workload, or only undoes a rollout")
 	}
 	cfg := e.machineConfig()
 	cfg.PlanWaves = planner.planWaves
@@ -126,7 +136,7 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 			passed = append(passed, m.Name)
 		}
 	}
-	remaining, totalSoak := len(passed), time.Duration(0)
+	remaining, totalSoak, hasCanary := len(passed), time.Duration(0), false
 	for _, wave := range p.assignment.Split(passed) {
 		remaining -= len(wave.Members)
 		// A chosen wave protects the members of the waves after it.
@@ -143,13 +153,21 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		}
 		settings := rollout.WaveSettings{MaxConcurrent: wave.MaxConcurrent, Required: isCanary && !p.isUndo}
 		if p.soaks {
-			settings.Soak, totalSoak = wave.Soak, totalSoak+wave.Soak
+			switch settings.Soak = wave.Soak; {
+			case !slices.ContainsFunc(wave.Members, p.runsNewRevision):
+			case hasCanary:
+				settings.FallbackSoak = p.spec.DefaultSoak(wave.Wave)
+			default:
+				settings.Soak, hasCanary = wave.Soak+p.spec.DefaultSoak(wave.Wave), true
+			}
+			totalSoak += settings.Soak
 		}
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-deadlineMargin {
-		return rollout.WavePlan{}, fmt.Errorf("the soak times add up to %s, but the command times out after %s; shorten "+
-			`the soak times, use --timeout with "fairlead kubectl", or upgrade a plugin of version 0.2.0 or earlier`,
+		return rollout.WavePlan{}, fmt.Errorf("the soak times add up to %s, but the command times out after %s; "+
+			`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+
+			"plugin of version 0.2.0 or earlier",
 			totalSoak, p.timeout.Round(time.Second))
 	}
 	return result, nil

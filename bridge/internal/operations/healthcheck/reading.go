@@ -91,6 +91,9 @@ func MillisUntilFailure(readings ...Reading) uint64 {
 // IsAssessed reports whether the read returned an object.
 func (r *Reading) IsAssessed() bool { return r.assessed }
 
+// IsPending reports whether Orca would poll again after this reading.
+func (r *Reading) IsPending() bool { return r.orcaWouldPollAgain }
+
 // IsNotFound reports whether the object does not exist.
 func (r *Reading) IsNotFound() bool {
 	failures := r.Outcome.GetFailures()

@@ -61,7 +61,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		},
 		ConfigureBridge: func(config map[string]any) {
 			config["accounts"] = map[string]any{"groups": []any{map[string]any{"name": groupName,
-				"accounts": []any{"shop-*"}}}}
+				"accounts": []any{"shop-*"}, "waves": []any{map[string]any{"size": 1, "soak": "0s"}, "10%"}}}}
 		},
 	})
 	if err != nil {

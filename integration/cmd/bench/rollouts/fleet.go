@@ -58,7 +58,8 @@ func (b *bench) groupSettings() (groups []any) {
 		for _, prefix := range b.memberPrefixes(group) {
 			patterns = append(patterns, prefix+"*")
 		}
-		groups = append(groups, map[string]any{"name": groupName(group), "accounts": patterns})
+		groups = append(groups, map[string]any{"name": groupName(group), "accounts": patterns,
+			"waves": []any{map[string]any{"size": 1, "soak": "0s"}, "10%"}})
 	}
 	return groups
 }

@@ -117,7 +117,7 @@ func (w Wave) definition() WaveDefinition {
 	} else {
 		d.Size = WaveSize(w.formatSize())
 	}
-	if w.Soak > 0 {
+	if w.SetsSoak() {
 		d.Soak = formatDuration(w.Soak)
 	}
 	return d

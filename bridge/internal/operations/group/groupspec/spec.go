@@ -23,7 +23,8 @@ const (
 	defaultReadinessTimeout = 3 * time.Minute
 	// defaultLastWaveTimeout matches how long Orca waits for a single account. It can be long, because no later wave
 	// waits for the last wave.
-	defaultLastWaveTimeout = 30 * time.Minute
+	defaultLastWaveTimeout  = 30 * time.Minute
+	defaultCanarySoakPeriod = time.Minute
 )
 
 // Spec describes a group: a Clouddriver account that deploys to many member accounts.
@@ -51,6 +52,9 @@ type Spec struct {
 	// LastWaveSettle is the longer readiness timeout of the last wave. Users cannot set it. It is zero if the user sets
 	// the "settle" key, so that Settle applies to all waves.
 	LastWaveSettle time.Duration
+	// CanarySoak is the soak time of the first wave that runs a new pod template, unless that wave sets its own. Users
+	// cannot set it.
+	CanarySoak time.Duration
 	// AutoRollback restores every changed member when a rollout stops.
 	AutoRollback bool
 
@@ -88,6 +92,7 @@ func Default() Spec {
 		Waves:          []Wave{{Accounts: 1}, {Share: 0.1}},
 		Settle:         defaultReadinessTimeout,
 		LastWaveSettle: defaultLastWaveTimeout,
+		CanarySoak:     defaultCanarySoakPeriod,
 	}
 }
 

@@ -26,6 +26,8 @@ type Wave struct {
 	Selector *WaveSelector
 	// Soak is how long the members of the wave must stay healthy before the rollout continues.
 	Soak time.Duration
+	// SkipSoak is true if the user has set a soak time of zero, which overrides Spec.CanarySoak.
+	SkipSoak bool
 	// MaxConcurrent limits the members of the wave that are changed but not yet healthy. If it is zero, the limit of
 	// the group applies.
 	MaxConcurrent int
@@ -64,7 +66,18 @@ func (w Wave) formatSize() string {
 	return fmt.Sprintf("%.0f%%", w.Share*100)
 }
 
-// TotalSoak returns the sum of the soak times of all waves.
+// SetsSoak reports whether the user has set the soak time of the wave.
+func (w Wave) SetsSoak() bool { return w.Soak > 0 || w.SkipSoak }
+
+// DefaultSoak returns the soak time that a wave gets in addition to its settings if it is the canary.
+func (s *Spec) DefaultSoak(w Wave) time.Duration {
+	if w.SetsSoak() || s.Settle == 0 {
+		return 0
+	}
+	return s.CanarySoak
+}
+
+// TotalSoak returns the sum of the soak times that the waves set.
 func (s *Spec) TotalSoak() (total time.Duration) {
 	for _, w := range s.Waves {
 		total += min(w.Soak, math.MaxInt64-total) // Do not overflow.

@@ -89,6 +89,8 @@ type Result struct {
 	Code ResultCode
 	// NothingChanged is true if a failed Apply certainly changed nothing in the member.
 	NothingChanged bool
+	// PodsWereReplaced is true if the result of a SoakCheck is Unknown because none of the soaked pods is left.
+	PodsWereReplaced bool
 }
 
 // Signals are the conditions outside a rollout that can make it stop or wait. They are read with each journal write.

@@ -31,7 +31,8 @@
 //   - If Orca has polled the rollout's task, no member is changed without a recent poll. Orca does not announce a
 //     cancellation or a timeout; it just stops polling. It also stops polling during a restart, so the rollout pauses
 //     instead of failing.
-//   - The rollout succeeds only if at least one member succeeded and the failures are within the limit.
+//   - The rollout succeeds only if at least one member succeeded and the failures are within the limit. Its last step
+//     is to check the health of all those members again.
 //
 // TestSimulation_KeepsInvariants checks these invariants under random faults, and "make simulate" runs it for longer.
 package rollout

@@ -135,6 +135,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 		m.finished = true
 		return []Action{Replan{Wave: m.state.nextPlanID(), Members: m.state.nextBatch(wave)}}
 	}
+	m.useFallbackSoak(wave)
 	m.startBatch(wave)
 	m.state.StartedWaveCount = wave
 	g.waveStartedAt, g.waveEndedAt, g.recheckStartedAt, g.verifiedAt = now, time.Time{}, time.Time{}, now
@@ -178,11 +179,17 @@ func (m *Machine) verifyEarlierWaves(now time.Time, wave int) (actions []Action,
 	if g.recheckStartedAt.IsZero() {
 		g.recheckStartedAt = now.Add(-healthTTL)
 	}
+	return m.recheckMembers(wave, g.recheckStartedAt)
+}
+
+// recheckMembers reports whether each healthy member before the given wave has passed a health check after the given
+// time. Otherwise, it returns the checks to start.
+func (m *Machine) recheckMembers(wave int, since time.Time) (actions []Action, verified bool) {
 	verified = true
 	for i, member := range m.state.Members {
 		w := &m.memberRuntimes[i]
 		if member.Wave >= wave || member.Phase != Healthy || m.cfg.HealthTimeout == 0 ||
-			!w.actionInFlight && w.healthyAt.After(g.recheckStartedAt) {
+			!w.actionInFlight && w.healthyAt.After(since) {
 			continue
 		}
 		verified = false

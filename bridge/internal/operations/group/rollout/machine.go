@@ -36,6 +36,7 @@ type Machine struct {
 	finished           bool
 	journal            journalState
 	gate               waveGate
+	finalCheck         finalCheck
 }
 
 // memberRuntime is the in-memory state of a member, which is not stored in the journal.
@@ -276,20 +277,7 @@ func (m *Machine) advance(now time.Time) []Action {
 	if m.state.CountMembers(Pending) > 0 {
 		return append(actions, m.startNextWave(now)...)
 	}
-	switch {
-	case !m.journal.hasLease(now):
-		// Do not finish without a lease. A newer rollout may have superseded this rollout, whose manifests must then
-		// not become the desired state.
-	case m.mustWaitForPreviousOwner(now):
-	case m.state.CountMembers(Healthy, Applied) == 0:
-		m.end(Stopped)
-	case m.mustWaitForFinalPoll(now):
-	case m.state.CountMembers(Failed, Skipped) > 0:
-		m.end(Partial)
-	default:
-		m.end(Complete)
-	}
-	return actions
+	return append(actions, m.finishWaves(now)...)
 }
 
 // runWave applies the change to the members of the current wave and checks their health.

@@ -9,6 +9,10 @@ const (
 	maxSoakCheckDuration = 5 * time.Second
 	// minSoakCheckDuration prevents a busy loop in the members that only wait for the soak of other members.
 	minSoakCheckDuration = time.Second
+	// replacementSoakPeriod is how long pods soak that have replaced all soaked pods, unless the soak is shorter.
+	// maxSoakExtensions limits how often that can prolong the soak of a member.
+	replacementSoakPeriod = time.Minute
+	maxSoakExtensions     = 2
 )
 
 // memberSoak is the in-memory state of a soaking member.
@@ -17,7 +21,8 @@ type memberSoak struct {
 	left time.Duration
 	// unknownFor is how long the member's health has been unknown. Once the member only waits for other members, its
 	// pauses add up, so that members that pause in turn cannot prolong the soak forever.
-	unknownFor time.Duration
+	unknownFor     time.Duration
+	extensionCount int
 	// checkStartedAt and checkDuration describe the SoakCheck in flight.
 	checkStartedAt time.Time
 	checkDuration  time.Duration
@@ -47,7 +52,7 @@ func (m *Machine) soakWave(now time.Time) (actions []Action, complete bool) {
 	if left == 0 {
 		return nil, m.completeSoak(wave)
 	}
-	if wave.SoakLeft-left >= time.Second { // Smaller steps are not worth a journal write.
+	if (wave.SoakLeft - left).Abs() >= time.Second { // Smaller steps are not worth a journal write.
 		wave.SoakLeft = left
 		m.journal.version++
 	}
@@ -99,6 +104,8 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 		m.setPhase(i, Soaking, Problem{})
 	case r.Code != Unknown:
 		m.failMember(i, r)
+	case r.PodsWereReplaced:
+		m.extendSoak(i, r.Problem)
 	default:
 		// The member needs another successful check, even if it has no time left.
 		w.soak.left = max(w.soak.left, minSoakCheckDuration)
@@ -109,6 +116,25 @@ func (m *Machine) RecordSoakResult(now time.Time, member string, r Result) {
 		} else {
 			m.setPhase(i, Soaking, r.WithPrefix("soak paused: "))
 		}
+	}
+}
+
+// extendSoak gives the new pods of a member time to crash.
+func (m *Machine) extendSoak(i int, problem Problem) {
+	soak := &m.memberRuntimes[i].soak
+	period := min(replacementSoakPeriod, m.state.Wave(m.state.Members[i].Wave).Soak)
+	if soak.left >= period {
+		return
+	}
+	if soak.left, soak.extensionCount = period, soak.extensionCount+1; soak.extensionCount > maxSoakExtensions {
+		m.failMember(i, Result{Problem: problem.WithPrefix("no pod lasted for " + period.String() + " of the soak: ")})
+	}
+}
+
+// useFallbackSoak applies WaveSettings.FallbackSoak to a wave that is about to start.
+func (m *Machine) useFallbackSoak(number int) {
+	if soak := m.state.Wave(number).FallbackSoak; soak > 0 && m.state.CountMembers(Healthy) == 0 {
+		m.state.Waves[number-1].Soak, m.state.Waves[number-1].SoakLeft = soak, soak
 	}
 }
 

@@ -95,6 +95,14 @@ func (s State) Clone() State {
 	return s
 }
 
+// SuccessfulOutcome returns the outcome that the rollout has if it succeeds.
+func (s State) SuccessfulOutcome() Outcome {
+	if s.CountMembers(Failed, Skipped) > 0 {
+		return Partial
+	}
+	return Complete
+}
+
 // WaveCount returns the number of waves.
 func (s State) WaveCount() (n int) {
 	for _, m := range s.Members {

@@ -15,6 +15,8 @@ const batchShift = 16
 type WaveSettings struct {
 	// Soak is how long the members must stay healthy after all of them have become healthy.
 	Soak time.Duration `json:"soak,omitempty"`
+	// FallbackSoak replaces Soak if all members of the earlier waves have failed, which makes this wave the canary.
+	FallbackSoak time.Duration `json:"fallbackSoak,omitempty"`
 	// MaxConcurrent limits the members that are applying or progressing. Zero means no limit.
 	MaxConcurrent int `json:"maxConcurrent,omitempty"`
 	// Required is true if the rollout stops when all members of the wave fail, regardless of Config.MaxFailures.
@@ -75,7 +77,7 @@ func (m *Machine) assignWaves() {
 		m.state.Waves = append(m.state.Waves, Wave{WaveSettings: wave.WaveSettings, SoakLeft: wave.Soak})
 	}
 	if last := m.state.Wave(len(plan.Waves)); m.cfg.LastWaveHealthTimeout == 0 &&
-		(last.Soak > 0 || last.MaxConcurrent > 0) {
+		(last.Soak > 0 || last.FallbackSoak > 0 && m.cfg.MaxFailures > 0 || last.MaxConcurrent > 0) {
 		// The caller would check the last wave itself, but these settings need the health of each member.
 		m.cfg.LastWaveHealthTimeout = m.cfg.HealthTimeout
 	}
