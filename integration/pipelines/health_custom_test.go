@@ -65,6 +65,8 @@ func statusWithCondition(conditionType, status, message string) object {
 
 func customResourceBecomesReady(c *testCase) {
 	id := c.deployWidget(c.awaitedWidget())
+	c.setWidgetStatus(object{"observedGeneration": 1}, c.members[0])
+	c.awaitDetails(id, "this kind has no built-in rule")
 	c.setWidgetStatus(statusWithCondition("Ready", "False", "the paint is drying"), c.members[0])
 	c.awaitDetails(id, "the paint is drying")
 	c.expectNoWidgetAfterFirstWave()

@@ -8,7 +8,10 @@ import (
 	"github.com/fairlead/fairlead/internal/health"
 )
 
-const notObservedReason = "the controller has not observed the latest generation"
+const (
+	notObservedReason = "the controller has not observed the latest generation"
+	skipWaitAdvice    = "set " + WaitAnnotation + ` to "false"`
+)
 
 // checkObservedGeneration returns the status of a custom resource whose own status cannot be used yet, because the
 // resource is being deleted or its controller has not reported on the latest spec. Otherwise, observed is true.
@@ -18,7 +21,8 @@ func checkObservedGeneration(object map[string]any) (status health.Status, obser
 	case isBeingDeleted(object):
 		return progressing(kind + " is being deleted"), false
 	case len(mapField(object, "status")) == 0:
-		return progressing(kind + " has no status yet"), false
+		return progressing(kind + " has no status yet; if it never gets one, check that its controller is running, " +
+			"or " + skipWaitAdvice), false
 	case !isStale(object, mapField(object, "status")):
 		return health.Status{}, true
 	}
@@ -30,45 +34,96 @@ func checkObservedGeneration(object map[string]any) (status health.Status, obser
 	return progressing(notObservedReason), false
 }
 
-// checkConditions returns the health of a custom resource according to the conditions that kstatus defines. Unlike
-// kstatus, it requires evidence of health: a Ready condition, or at least an observed generation.
-func checkConditions(object map[string]any) health.Status {
-	stalled, reconciling := findCondition(object, "Stalled"), findCondition(object, "Reconciling")
-	ready := findCondition(object, "Ready")
-	switch {
-	case isTrue(stalled) && isStale(object, stalled):
-		return progressing(notObservedReason)
-	case isTrue(stalled) && isFalse(ready):
-		// Stalled often says only that the controller stopped retrying, and Ready has the error.
-		return failed(describeCondition(stalled) + "; " + describeCondition(ready))
-	case isTrue(stalled):
-		return failed(describeCondition(stalled))
-	case isTrue(reconciling):
-		return progressing(describeCondition(reconciling))
-	case ready == nil && hasGeneration(mapField(object, "status")):
-		return healthy()
-	}
-	return healthFromCondition(object, "Ready")
+// conditionPattern matches a condition by its type, its status and any of the reasons, if there are any.
+type conditionPattern struct {
+	conditionType, status string
+	reasons               []string
 }
 
-// healthFromCondition returns Healthy if a condition is true for the latest generation, and Progressing otherwise.
-func healthFromCondition(object map[string]any, conditionType string) health.Status {
-	switch condition := findCondition(object, conditionType); {
-	case condition == nil:
-		return progressing("the status has no " + conditionType + " condition yet")
-	case isStale(object, condition):
-		return progressing(notObservedReason)
-	case !isTrue(condition):
-		return progressing(describeCondition(condition))
+type patterns []conditionPattern
+
+func whenTrue(conditionType string, reasons ...string) conditionPattern {
+	return conditionPattern{conditionType, "True", reasons}
+}
+
+func whenFalse(conditionType string, reasons ...string) conditionPattern {
+	return conditionPattern{conditionType, "False", reasons}
+}
+
+// find returns the matching condition of a status, or nil if there is none.
+func (p conditionPattern) find(status map[string]any) map[string]any {
+	condition := conditionOf(status, p.conditionType)
+	if stringField(condition, "status") != p.status ||
+		len(p.reasons) > 0 && !slices.Contains(p.reasons, stringField(condition, "reason")) {
+		return nil
 	}
-	return healthy()
+	return condition
+}
+
+// conditionRule defines health in terms of conditions.
+type conditionRule struct {
+	// required are the types of the conditions that must be true for the latest generation.
+	required []string
+	// blocking are the conditions that keep a resource from being healthy.
+	blocking patterns
+	// failing are the conditions that fail a resource that is not healthy, if they are for the latest generation.
+	failing patterns
+}
+
+// check returns the health that the conditions in status show. status is the object's status or a part of it.
+func (r conditionRule) check(object, status map[string]any) health.Status {
+	reason := r.waitReason(object, status)
+	if reason == "" {
+		return healthy()
+	}
+	for _, pattern := range r.failing {
+		if condition := pattern.find(status); condition != nil && !isStale(object, condition) {
+			return failed(describeWithReady(condition, status))
+		}
+	}
+	return progressing(reason)
+}
+
+// waitReason returns why the conditions in status do not show health, or "" if they do.
+func (r conditionRule) waitReason(object, status map[string]any) string {
+	for _, pattern := range r.blocking {
+		if condition := pattern.find(status); isStale(object, condition) {
+			return notObservedReason
+		} else if condition != nil {
+			return describeWithReady(condition, status)
+		}
+	}
+	for _, conditionType := range r.required {
+		switch condition := conditionOf(status, conditionType); {
+		case condition == nil:
+			return "the status has no " + conditionType + " condition yet"
+		case isStale(object, condition):
+			return notObservedReason
+		case !isTrue(condition):
+			return describeCondition(condition)
+		}
+	}
+	return ""
+}
+
+// describeWithReady describes a condition, and also Ready if that is false. A condition such as Stalled often says only
+// that the controller stopped retrying, and Ready has the error.
+func describeWithReady(condition, status map[string]any) string {
+	if ready := conditionOf(status, "Ready"); isFalse(ready) && stringField(condition, "type") != "Ready" {
+		return describeCondition(condition) + "; " + describeCondition(ready)
+	}
+	return describeCondition(condition)
 }
 
 // findCondition returns the condition of a type, or nil if the object has none.
 func findCondition(object map[string]any, conditionType string) map[string]any {
-	conditions, _ := mapField(object, "status")["conditions"].([]any)
-	for _, item := range conditions {
-		if condition, _ := item.(map[string]any); stringField(condition, "type") == conditionType {
+	return conditionOf(mapField(object, "status"), conditionType)
+}
+
+// conditionOf is like findCondition, for a status or a part of it.
+func conditionOf(status map[string]any, conditionType string) map[string]any {
+	for _, condition := range listField(status, "conditions") {
+		if stringField(condition, "type") == conditionType {
 			return condition
 		}
 	}

@@ -16,8 +16,8 @@ func TestAssess_AppliesBuiltInRulesOnlyAfterOptIn(t *testing.T) {
 		APIVersion, Kind string
 		Spec             map[string]any
 		Cases            []struct {
-			Name, Want, Reason string
-			Metadata, Status   map[string]any
+			Name, Want, Reason     string
+			Metadata, Spec, Status map[string]any
 		}
 	}
 	content, err := os.ReadFile("testdata/kinds.yml")
@@ -30,8 +30,11 @@ func TestAssess_AppliesBuiltInRulesOnlyAfterOptIn(t *testing.T) {
 				if c.Metadata == nil {
 					c.Metadata = map[string]any{"generation": 2}
 				}
+				if c.Spec == nil {
+					c.Spec = kind.Spec
+				}
 				object := map[string]any{"apiVersion": kind.APIVersion, "kind": kind.Kind, "metadata": c.Metadata,
-					"spec": kind.Spec, "status": c.Status}
+					"spec": c.Spec, "status": c.Status}
 				got := policy.Assess(object, nil)
 				if got.State.String() != c.Want || !strings.Contains(got.Reason, c.Reason) ||
 					got.OverridesClouddriver != (got.State != health.Healthy) {

@@ -44,6 +44,16 @@ func mapField(object map[string]any, name string) map[string]any {
 	return value
 }
 
+// listField returns the objects in a list. An item that is not an object is nil.
+func listField(object map[string]any, name string) []map[string]any {
+	items, _ := object[name].([]any)
+	objects := make([]map[string]any, len(items))
+	for i, item := range items {
+		objects[i], _ = item.(map[string]any)
+	}
+	return objects
+}
+
 func stringField(object map[string]any, name string) string {
 	value, _ := object[name].(string)
 	return value

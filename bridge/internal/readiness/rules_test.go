@@ -67,7 +67,7 @@ func TestAssess_EvaluatesExpressions(t *testing.T) {
 		{failed: "status.?error.orValue('') != '' || status.?size.orValue(0) > 1 && spec.size > 0", want: health.Failed,
 			reason: "is true: status.size is 2: phase is Up"},
 		{healthy: "self.status.size > 5 || size(status.items) == 0", reason: "is false: status.size is 2: phase is Up"},
-		{failed: "false", want: health.Healthy},
+		{failed: "false", reason: "no Ready condition"},
 		{healthy: "status.ready", reason: `cannot evaluate the rule's "healthy" expression: no such key: ready`},
 		{healthy: "true", failed: "status.error != ''", reason: `"failed" expression: no such key: error`},
 		{healthy: "true", failed: "status.?error.orValue('') != ''", want: health.Healthy},
