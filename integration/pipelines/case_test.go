@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -86,14 +87,18 @@ func (c *testCase) labelNode(n int, name, value string) {
 // start starts a pipeline and returns the ID of its execution. The pipeline is canceled if it outlives the case.
 func (c *testCase) start(stages ...object) string {
 	c.t.Helper()
-	id, err := c.orca.start(c.ctx, c.t.Name(), stages)
+	var plain []map[string]any
+	for _, stage := range stages {
+		plain = append(plain, stage)
+	}
+	id, err := c.orca.Start(c.ctx, application, c.t.Name(), plain...)
 	must.NoError(c.t, err)
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
-		e, err := c.orca.get(ctx, id)
-		if err == nil && !e.finished() {
-			err = c.orca.cancel(ctx, id)
+		e, err := c.orca.Get(ctx, id)
+		if err == nil && !e.Finished() {
+			err = c.orca.Cancel(ctx, id)
 		}
 		if err != nil {
 			c.t.Errorf("cannot cancel execution %s: %v", id, err)
@@ -103,9 +108,9 @@ func (c *testCase) start(stages ...object) string {
 }
 
 // awaitStatus waits for an execution to finish, and stops the case unless it has the wanted status.
-func (c *testCase) awaitStatus(id, want string) *execution {
+func (c *testCase) awaitStatus(id, want string) *orca.Execution {
 	c.t.Helper()
-	e, err := c.orca.wait(c.ctx, id, (*execution).finished)
+	e, err := c.orca.Wait(c.ctx, id, (*orca.Execution).Finished)
 	must.NoError(c.t, err)
 	if e.Status != want {
 		c.t.Fatalf("want status %s, got %s", want, e)
@@ -114,15 +119,15 @@ func (c *testCase) awaitStatus(id, want string) *execution {
 }
 
 // runToSuccess runs a pipeline that must succeed.
-func (c *testCase) runToSuccess(stages ...object) *execution {
+func (c *testCase) runToSuccess(stages ...object) *orca.Execution {
 	c.t.Helper()
-	return c.awaitStatus(c.start(stages...), succeeded)
+	return c.awaitStatus(c.start(stages...), orca.Succeeded)
 }
 
 // runToFailure runs a pipeline with one stage that must fail.
-func (c *testCase) runToFailure(stage object) *execution {
+func (c *testCase) runToFailure(stage object) *orca.Execution {
 	c.t.Helper()
-	return c.awaitStatus(c.start(stage), terminal)
+	return c.awaitStatus(c.start(stage), orca.Terminal)
 }
 
 // startBlocked starts a pipeline with one stage that deploys a gated Deployment. It returns when the canary has a
@@ -130,11 +135,11 @@ func (c *testCase) runToFailure(stage object) *execution {
 func (c *testCase) startBlocked(stage object, image string) string {
 	c.t.Helper()
 	id := c.start(stage)
-	e, err := c.orca.wait(c.ctx, id, func(e *execution) bool {
-		return e.finished() || e.stage(0).Context.LastTask.ID != ""
+	e, err := c.orca.Wait(c.ctx, id, func(e *orca.Execution) bool {
+		return e.Finished() || e.Stage(0).Context.LastTask.ID != ""
 	})
 	must.NoError(c.t, err)
-	if e.finished() {
+	if e.Finished() {
 		c.t.Fatalf("want a running pipeline, got %s", e)
 	}
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
@@ -149,17 +154,17 @@ func (c *testCase) startBlocked(stage object, image string) string {
 	return id
 }
 
-func (c *testCase) cancel(id string) *execution {
+func (c *testCase) cancel(id string) *orca.Execution {
 	c.t.Helper()
-	must.NoError(c.t, c.orca.cancel(c.ctx, id))
-	return c.awaitStatus(id, canceled)
+	must.NoError(c.t, c.orca.Cancel(c.ctx, id))
+	return c.awaitStatus(id, orca.Canceled)
 }
 
 // awaitTask waits until the Clouddriver task of the first stage has ended. After that, the stage changes no cluster.
 // The requests have no execution ID, so they do not count as polls by Orca.
-func (c *testCase) awaitTask(e *execution) *testenv.Task {
+func (c *testCase) awaitTask(e *orca.Execution) *testenv.Task {
 	c.t.Helper()
-	id := e.stage(0).Context.LastTask.ID
+	id := e.Stage(0).Context.LastTask.ID
 	if id == "" {
 		c.t.Fatalf("the stage has no Clouddriver task: %s", e)
 	}
@@ -171,15 +176,15 @@ func (c *testCase) awaitTask(e *execution) *testenv.Task {
 }
 
 // expectError asserts that the error of an execution matches a case-insensitive regular expression.
-func (c *testCase) expectError(e *execution, pattern string) {
+func (c *testCase) expectError(e *orca.Execution, pattern string) {
 	c.t.Helper()
-	if !regexp.MustCompile("(?i)" + pattern).MatchString(e.errorText()) {
+	if !regexp.MustCompile("(?i)" + pattern).MatchString(e.ErrorText()) {
 		c.t.Errorf("want an error that matches %q, got %s", pattern, e)
 	}
 }
 
 // expectMemberNamed asserts that the error of a group's execution names the account of cluster n.
-func (c *testCase) expectMemberNamed(e *execution, n int) {
+func (c *testCase) expectMemberNamed(e *orca.Execution, n int) {
 	c.t.Helper()
 	if c.isGroup() {
 		c.expectError(e, `\b`+c.clusters[n].account+`([^-\w]|$)`)
@@ -187,9 +192,9 @@ func (c *testCase) expectMemberNamed(e *execution, n int) {
 }
 
 // jobName returns the name of the Job that the first stage reports.
-func (c *testCase) jobName(e *execution) string {
+func (c *testCase) jobName(e *orca.Execution) string {
 	c.t.Helper()
-	names := e.stage(0).Context.Jobs[c.namespace]
+	names := e.Stage(0).Context.Jobs[c.namespace]
 	if len(names) != 1 {
 		c.t.Fatalf("want one Job, got %q in %s", names, e)
 	}

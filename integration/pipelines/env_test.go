@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -73,7 +74,7 @@ func TestMain(m *testing.M) {
 // suite holds the clients of the shared environment.
 type suite struct {
 	env      *testenv.Env
-	orca     *orcaClient
+	orca     *orca.Client
 	admin    adminv1connect.AdminServiceClient
 	clusters []cluster
 }
@@ -94,7 +95,7 @@ func newSuite(t *testing.T) *suite {
 	}
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	s := &suite{env: env, orca: &orcaClient{rest: testenv.REST{URL: env.Orca.URL}}, admin: admin}
+	s := &suite{env: env, orca: &orca.Client{REST: testenv.REST{URL: env.Orca.URL}}, admin: admin}
 	for n, info := range env.Clusters {
 		kube, err := env.Kube(n)
 		must.NoError(t, err)

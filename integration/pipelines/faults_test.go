@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -89,7 +90,7 @@ func prepareBadRollout(c *testCase) (stage object, laterWave map[int][]string) {
 }
 
 // awaitRollout waits until the rollout of a pipeline satisfies a condition.
-func awaitRollout(c *testCase, e *execution, what string, cond func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
+func awaitRollout(c *testCase, e *orca.Execution, what string, cond func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
 	c.t.Helper()
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
 		list, err := c.admin.ListRollouts(ctx,
@@ -114,7 +115,7 @@ func awaitRollout(c *testCase, e *execution, what string, cond func(*adminv1.Rol
 func isPaused(r *adminv1.Rollout) bool { return strings.HasPrefix(r.GetReason(), "paused") }
 
 // abortWhenPaused waits until the rollout of a stopped pipeline has paused, aborts it, and waits for its task to fail.
-func abortWhenPaused(c *testCase, e *execution) {
+func abortWhenPaused(c *testCase, e *orca.Execution) {
 	c.t.Helper()
 	_, err := c.admin.AbortRollouts(c.ctx, connect.NewRequest(&adminv1.AbortRolloutsRequest{
 		Group: c.account, Id: awaitRollout(c, e, "is paused", isPaused).GetId(),
@@ -127,7 +128,7 @@ func abortWhenPaused(c *testCase, e *execution) {
 
 // expectStopped asserts that the rollout of a stopped pipeline pauses, and that it does not continue when the canary
 // becomes healthy.
-func expectStopped(c *testCase, e *execution, laterWave map[int][]string) {
+func expectStopped(c *testCase, e *orca.Execution, laterWave map[int][]string) {
 	c.t.Helper()
 	awaitRollout(c, e, "is paused", isPaused)
 	c.openGate(canary)
@@ -194,7 +195,7 @@ func freezeStopsWaves(c *testCase) {
 		return err
 	}))
 	c.openGate(canary)
-	c.expectError(c.awaitStatus(id, terminal), frozen)
+	c.expectError(c.awaitStatus(id, orca.Terminal), frozen)
 	c.expectUntouched(laterWave)
 }
 
@@ -334,7 +335,7 @@ func blueGreenLeavesOutFailedMember(c *testCase) {
 }
 
 // deployFailingInLastWave runs a Deployment that exceeds its progress deadline only in the third cluster.
-func deployFailingInLastWave(c *testCase, wantStatus string) *execution {
+func deployFailingInLastWave(c *testCase, wantStatus string) *orca.Execution {
 	c.t.Helper()
 	c.openGate(canary, second)
 	deployment := c.gated(c.deployment("web:1")).withSpec("progressDeadlineSeconds", 15)
@@ -346,12 +347,12 @@ func deployFailingInLastWave(c *testCase, wantStatus string) *execution {
 }
 
 func failureNamesMember(c *testCase) {
-	e := deployFailingInLastWave(c, terminal)
+	e := deployFailingInLastWave(c, orca.Terminal)
 	c.expectMemberNamed(e, third)
 	c.expectError(e, "progress ?deadline")
 }
 
-func maximumFailuresInLastWave(c *testCase) { deployFailingInLastWave(c, succeeded) }
+func maximumFailuresInLastWave(c *testCase) { deployFailingInLastWave(c, orca.Succeeded) }
 
 func statefulSetPartition(c *testCase) {
 	deploy := func(image string, partition int) object {

@@ -119,17 +119,6 @@ func (c *testCase) writeManifests(manifests ...object) string {
 	return path
 }
 
-// taskLog returns the task log of the first stage, which Deck shows.
-func (e *execution) taskLog() string {
-	var lines []string
-	for _, task := range e.stage(0).Context.Tasks {
-		for _, entry := range task.History {
-			lines = append(lines, entry.Status)
-		}
-	}
-	return strings.Join(lines, "\n")
-}
-
 // expectMatches asserts that text matches every regular expression.
 func (c *testCase) expectMatches(what, text string, patterns ...string) {
 	c.t.Helper()

@@ -3,13 +3,14 @@ package pipelines
 import (
 	"regexp"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
 
 // expectRejected runs a stage with a valid first manifest. It asserts that the stage fails with an error that matches
 // all patterns, and that every cluster is still empty.
-func (c *testCase) expectRejected(manifest object, patterns ...string) *execution {
+func (c *testCase) expectRejected(manifest object, patterns ...string) *orca.Execution {
 	c.t.Helper()
 	e := c.runToFailure(c.deploy(c.service(), manifest))
 	c.t.Log(e)

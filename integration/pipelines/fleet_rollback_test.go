@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -83,8 +84,8 @@ func (r *badRelease) failWave2() { r.labelNode(inWave2, r.namespace, "autoscaled
 // expectRolledBack waits for the stage to fail, and asserts its message and the state of every cluster.
 func (r *badRelease) expectRolledBack() {
 	r.t.Helper()
-	e := r.awaitStatus(r.id, terminal)
-	r.t.Logf("task log:\n%s\n\nresult: %s", e.taskLog(), e)
+	e := r.awaitStatus(r.id, orca.Terminal)
+	r.t.Logf("task log:\n%s\n\nresult: %s", e.TaskLog(), e)
 	for _, n := range []int{inWave1, inWave2} {
 		r.expectIn(n, append(r.previousState(n), "PersistentVolumeClaim uploads")...)
 		old, now := r.previous[n], r.getDeployment(n)
@@ -131,7 +132,7 @@ func bridgeKilledDuringRollback(c *testCase) {
 	defer resumeAgent()
 	r.failWave2()
 	c.awaitState(inWave2, r.previousState(inWave2)...)
-	awaitRollout(c, &execution{ID: r.id}, "is being rolled back", func(r *adminv1.Rollout) bool {
+	awaitRollout(c, &orca.Execution{ID: r.id}, "is being rolled back", func(r *adminv1.Rollout) bool {
 		return r.GetRollback().GetState() == "running"
 	})
 

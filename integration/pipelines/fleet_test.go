@@ -121,12 +121,12 @@ func valuesDiffAndDrift(c *testCase) {
 			fmt.Sprintf("Deployment web web:2 mounts=settings-v001 x%d", memberValues[n].replicas),
 			fmt.Sprintf("Pods web:2 ready x%d", memberValues[n].replicas))
 	}
-	c.t.Logf("task log:\n%s", e.taskLog())
-	c.expectMatches("the task log", e.taskLog(), `3 clusters`, `image 1 → 2`, `credentials`)
-	if count := strings.Count(e.taskLog(), "image 1 → 2"); count != 1 {
+	c.t.Logf("task log:\n%s", e.TaskLog())
+	c.expectMatches("the task log", e.TaskLog(), `3 clusters`, `image 1 → 2`, `credentials`)
+	if count := strings.Count(e.TaskLog(), "image 1 → 2"); count != 1 {
 		c.t.Errorf("the task log has the image change %d times, want once for all clusters", count)
 	}
-	expectNoPassword("the task log", e.taskLog())
+	expectNoPassword("the task log", e.TaskLog())
 	expectNoPassword("the rollout", awaitRollout(c, e, "exists", func(*adminv1.Rollout) bool { return true }).String())
 
 	// A field that no manifest sets is not drift.

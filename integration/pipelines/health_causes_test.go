@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -79,7 +80,7 @@ func (cause failureCause) run(c *testCase) {
 		c.expectError(e, pattern)
 	}
 	c.expectMemberNamed(e, failing)
-	if strings.Contains(e.errorText(), crashLogLine) {
+	if strings.Contains(e.ErrorText(), crashLogLine) {
 		c.t.Errorf("the error has log lines although the account did not opt in: %s", e)
 	}
 	if cause.prepare == nil {
@@ -169,7 +170,7 @@ func reasonWhileWaiting(c *testCase) {
 		return err
 	}))
 	c.createConfig(c.lastMember(), "value")
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 }
 
 func equalReasonsAreFolded(c *testCase) {
@@ -179,7 +180,7 @@ func equalReasonsAreFolded(c *testCase) {
 	c.t.Log(e)
 	// Orca repeats an error in several fields, so each line is checked on its own.
 	reason := regexp.MustCompile(`(?i)configmap "settings"`)
-	lines := slices.DeleteFunc(strings.Split(e.errorText(), "\n"), func(s string) bool {
+	lines := slices.DeleteFunc(strings.Split(e.ErrorText(), "\n"), func(s string) bool {
 		return !reason.MatchString(s)
 	})
 	if len(lines) == 0 || slices.ContainsFunc(lines, func(line string) bool {
@@ -203,7 +204,7 @@ func olderRevisionDoesNotFail(c *testCase) {
 	c.runToFailure(c.deploy(c.deployment(crashingImage).failingAfter(failAfter)))
 	id := c.start(c.deploy(c.deployment("web:1").withSpec("minReadySeconds", 6).failingAfter(failAfter)))
 	c.awaitState(c.members[0], "Pods web:1 ready x1", "Pods web:crash unready x2")
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 	c.expect(healthyWeb("web:1")...)
 }
 
@@ -218,7 +219,7 @@ func rerunGetsTheFullLimit(c *testCase) {
 		c.t.Errorf("want a failed status outside the pipeline, got %+v: %v", status, err)
 	}
 	c.openGate(c.members...)
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 }
 
 // After its only crash, the container needs longer than the limit to become ready.
@@ -241,7 +242,7 @@ func autoscalerWaitDoesNotFail(c *testCase) {
 	stuck := c.gated(c.workload("Deployment", "other", "other:1")).failingAfter("9s")
 	c.runToFailure(c.deploy(stuck).on(c.clusters[first].account))
 	c.labelNode(first, pool, "autoscaled")
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 }
 
 // Clouddriver deploys the ConfigMap and the Service before the Deployment.

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -71,14 +72,14 @@ func customResourceBecomesReady(c *testCase) {
 	c.awaitDetails(id, "the paint is drying")
 	c.expectNoWidgetAfterFirstWave()
 	c.setWidgetStatus(statusWithCondition("Ready", "True", ""), c.members...)
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 }
 
 func customResourceStalls(c *testCase) {
 	id := c.deployWidget(c.awaitedWidget())
 	c.setWidgetStatus(statusWithCondition("Ready", "True", ""), c.earlierMembers()...)
 	c.setWidgetStatus(statusWithCondition("Stalled", "True", "red is sold out <b>${1+1}</b>"), c.lastMember())
-	e := c.awaitStatus(id, terminal)
+	e := c.awaitStatus(id, orca.Terminal)
 	c.t.Log(e)
 	// Orca must not evaluate the expression, and Deck must show the markup as code.
 	c.expectError(e, "`[^`]*red is sold out <b>\\$ \\{1\\+1\\}</b>[^`]*`")
@@ -90,7 +91,7 @@ func customResourceFollowsRule(c *testCase) {
 	c.apiGroup = ruleGroup(c.account)
 	id := c.deployWidget(c.widget("red"))
 	c.setWidgetStatus(object{"phase": "Broken"}, c.members[0])
-	e := c.awaitStatus(id, terminal)
+	e := c.awaitStatus(id, orca.Terminal)
 	c.t.Log(e)
 	c.expectError(e, "sample.*Broken")
 	c.expectNoWidgetAfterFirstWave()
@@ -99,12 +100,12 @@ func customResourceFollowsRule(c *testCase) {
 	id = c.deployWidget(c.widget("blue"))
 	c.awaitDetails(id, "phase is Starting")
 	c.setWidgetStatus(object{"phase": "Up"}, c.members...)
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 }
 
 func customResourceIsNotAwaited(c *testCase) {
-	c.awaitStatus(c.deployWidget(c.widget("red")), succeeded)
+	c.awaitStatus(c.deployWidget(c.widget("red")), orca.Succeeded)
 	c.setWidgetStatus(statusWithCondition("Stalled", "True", "red is sold out"), c.members...)
-	c.awaitStatus(c.deployWidget(c.widget("blue")), succeeded)
+	c.awaitStatus(c.deployWidget(c.widget("blue")), orca.Succeeded)
 	c.expectWidget("blue")
 }

@@ -9,13 +9,14 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // awaitHistory waits until the history has a finished change in each of the clusters for the execution ID that Deck
 // shows. It returns the operations and the receipts of the execution.
-func (c *testCase) awaitHistory(e *execution, clusters ...int) (operations []*adminv1.Operation, receipts []string) {
+func (c *testCase) awaitHistory(e *orca.Execution, clusters ...int) (operations []*adminv1.Operation, receipts []string) {
 	c.t.Helper()
 	must.Eventually(c.t, *caseTimeout, "the history has the changes of the execution", func() bool {
 		list, err := c.admin.ListOperations(c.ctx,

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -145,14 +146,14 @@ func (c *testCase) readStatus(ctx context.Context, rest *testenv.REST, account, 
 func (c *testCase) awaitDetails(id, pattern string) {
 	c.t.Helper()
 	matcher := regexp.MustCompile(pattern)
-	e, err := c.orca.wait(c.ctx, id, func(e *execution) bool {
+	e, err := c.orca.Wait(c.ctx, id, func(e *orca.Execution) bool {
 		var raw struct {
 			Stages []struct{ Context json.RawMessage }
 		}
-		return e.finished() || c.orca.rest.Get(c.ctx, "/pipelines/"+id, &raw) == nil && len(raw.Stages) > 0 &&
+		return e.Finished() || c.orca.REST.Get(c.ctx, "/pipelines/"+id, &raw) == nil && len(raw.Stages) > 0 &&
 			matcher.Match(raw.Stages[0].Context)
 	})
-	if err != nil || e.finished() {
+	if err != nil || e.Finished() {
 		c.t.Fatalf("want a running stage whose context matches %q, got %v: %v", pattern, e, err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/fairlead/fairlead/integration/orca"
 )
 
 // stageTimeout ends stages that can never succeed. It leaves enough time to reach the first wave on a busy machine.
@@ -192,7 +194,7 @@ func selectDynamicTargets(c *testCase) {
 
 func findArtifacts(c *testCase) {
 	e := c.runToSuccess(c.deploy(c.deployment("web:1")), c.onManifest("findArtifactsFromResource", "deployment web"))
-	artifacts, _ := e.stage(1).Outputs["artifacts"].([]any)
+	artifacts, _ := e.Stage(1).Outputs["artifacts"].([]any)
 	if !slices.ContainsFunc(artifacts, func(artifact any) bool {
 		fields, _ := artifact.(map[string]any)
 		return fields["type"] == "docker/image" && fields["reference"] == "web:1"
@@ -202,9 +204,9 @@ func findArtifacts(c *testCase) {
 	c.expect(healthyWeb("web:1")...)
 }
 
-func expectProperties(c *testCase, e *execution) {
+func expectProperties(c *testCase, e *orca.Execution) {
 	c.t.Helper()
-	if outputs := e.stage(0).Outputs; fmt.Sprint(outputs["answer"]) != "42" || outputs["color"] != "red" {
+	if outputs := e.Stage(0).Outputs; fmt.Sprint(outputs["answer"]) != "42" || outputs["color"] != "red" {
 		c.t.Errorf("got answer=%v and color=%v, want 42 and red", outputs["answer"], outputs["color"])
 	}
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/integration/replay/recording"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -109,22 +110,22 @@ func recordVersionedConfigMap(c *recordedCase) {
 	deploy := func(value string) object {
 		return c.deploy(c.configMap(value), c.deployment("web:1").mountingConfigMap("settings"), c.service())
 	}
-	c.run("deploy to one member", succeeded, c.deploy(c.configMap("green")).on(c.clusters[third].account))
-	c.run("deploy red", succeeded, deploy("red"))
-	c.run("deploy blue", succeeded, deploy("blue"))
+	c.run("deploy to one member", orca.Succeeded, c.deploy(c.configMap("green")).on(c.clusters[third].account))
+	c.run("deploy red", orca.Succeeded, deploy("red"))
+	c.run("deploy blue", orca.Succeeded, deploy("blue"))
 }
 
 func recordRejectedManifest(c *recordedCase) {
 	otherSelector := c.workload("Deployment", "other", "web:1").with(object{"name": "web"}, "metadata")
-	c.run("deploy to one member", succeeded, c.deploy(otherSelector).on(c.clusters[third].account))
-	c.run("deploy", terminal, c.deploy(c.configMap("red"), c.deployment("web:2")))
+	c.run("deploy to one member", orca.Succeeded, c.deploy(otherSelector).on(c.clusters[third].account))
+	c.run("deploy", orca.Terminal, c.deploy(c.configMap("red"), c.deployment("web:2")))
 }
 
 func recordUnhealthyRecreate(c *recordedCase) {
-	c.run("deploy", succeeded, c.deploy(c.deployment("web:1")))
+	c.run("deploy", orca.Succeeded, c.deploy(c.deployment("web:1")))
 	// This change fails by itself, so the group needs no short timeout that a healthy change could exceed.
 	failing := c.deployment(unreadyImage).withSpec("progressDeadlineSeconds", 1)
-	c.run("recreate", terminal, c.deploy(failing.withStrategy("recreate", "true")))
+	c.run("recreate", orca.Terminal, c.deploy(failing.withStrategy("recreate", "true")))
 }
 
 func recordFailedJob(c *recordedCase) {
@@ -141,38 +142,38 @@ func recordFailedJob(c *recordedCase) {
 	_, err := pods.Patch(c.ctx, pending[0].Name, types.MergePatchType, []byte(`{"status":{"phase":"Failed"}}`),
 		metav1.PatchOptions{}, "status")
 	must.NoError(c.t, err)
-	c.awaitStatus(id, terminal)
+	c.awaitStatus(id, orca.Terminal)
 }
 
 func recordDisable(c *recordedCase) {
-	c.run("deploy service", succeeded, c.deploy(c.service()))
-	c.run("deploy", succeeded, c.deployWithTraffic("none", c.replicaSet("web:1")))
-	c.run("scale members", succeeded, scaleMembers(c.testCase, "replicaSet web-v000")...)
-	c.run("disable", succeeded, c.onManifest("disableManifest", "replicaSet web-v000"))
+	c.run("deploy service", orca.Succeeded, c.deploy(c.service()))
+	c.run("deploy", orca.Succeeded, c.deployWithTraffic("none", c.replicaSet("web:1")))
+	c.run("scale members", orca.Succeeded, scaleMembers(c.testCase, "replicaSet web-v000")...)
+	c.run("disable", orca.Succeeded, c.onManifest("disableManifest", "replicaSet web-v000"))
 }
 
 func recordCancel(c *recordedCase) {
-	c.run("deploy", succeeded, c.deploy(c.deployment("web:1")))
+	c.run("deploy", orca.Succeeded, c.deploy(c.deployment("web:1")))
 	e := c.cancel(c.nameExecution("deploy bad", c.startBlocked(c.deploy(c.gated(c.deployment(badImage))), badImage)))
-	c.run("deploy fix", succeeded, c.deploy(c.deployment("web:fixed")))
+	c.run("deploy fix", orca.Succeeded, c.deploy(c.deployment("web:fixed")))
 	c.awaitTask(e)
 }
 
 func recordUndo(c *recordedCase) {
-	c.run("deploy 1", succeeded, c.deploy(c.deployment("web:1")))
-	c.run("deploy 2", succeeded, c.deploy(c.deployment("web:2")))
+	c.run("deploy 1", orca.Succeeded, c.deploy(c.deployment("web:1")))
+	c.run("deploy 2", orca.Succeeded, c.deploy(c.deployment("web:2")))
 	id := c.nameExecution("deploy bad", c.startBlocked(c.deploy(c.deployment(unreadyImage)), unreadyImage))
-	r := awaitRollout(c.testCase, &execution{ID: id}, "exists", func(*adminv1.Rollout) bool { return true })
+	r := awaitRollout(c.testCase, &orca.Execution{ID: id}, "exists", func(*adminv1.Rollout) bool { return true })
 	_, err := c.admin.AbortRollouts(c.ctx,
 		connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: c.account, Id: r.GetId()}))
 	must.NoError(c.t, err)
-	c.awaitStatus(id, terminal)
-	c.run("undo", succeeded, c.undo())
+	c.awaitStatus(id, orca.Terminal)
+	c.run("undo", orca.Succeeded, c.undo())
 }
 
 // The replay kills the bridge. The plugin then sends the same plans again.
 func recordGatedRecreate(c *recordedCase) {
 	id := c.startBlocked(c.deploy(c.gated(c.deployment("web:1")).withStrategy("recreate", "true")), "web:1")
 	c.openGate(c.members...)
-	c.awaitStatus(c.nameExecution("recreate", id), succeeded)
+	c.awaitStatus(c.nameExecution("recreate", id), orca.Succeeded)
 }

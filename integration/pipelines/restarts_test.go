@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
@@ -50,7 +51,7 @@ func agentLostAfterChange(c *testCase) {
 	}))
 	must.NoError(c.t, c.env.Stop(c.ctx, "agent", third, true))
 	c.t.Cleanup(func() { must.NoError(c.t, c.env.Start(context.Background(), "agent", third)) })
-	c.expectMemberNamed(c.awaitStatus(id, terminal), third)
+	c.expectMemberNamed(c.awaitStatus(id, orca.Terminal), third)
 }
 
 // A deploy that has not started waits for the bridge.
@@ -63,7 +64,7 @@ func deployWhileBridgeIsDown(c *testCase) {
 		id = c.start(c.deploy(c.deployment("web:1")))
 	})
 	startBridge()
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 	c.expect(healthyWeb("web:1")...)
 }
 
@@ -87,7 +88,7 @@ func restartDuringRollout(c *testCase, component string) {
 	c.expectOnlyInFirstWave("Deployment web web:1 x2", "Pods web:1 unready x2")
 
 	c.openGate(canary)
-	c.awaitStatus(id, succeeded)
+	c.awaitStatus(id, orca.Succeeded)
 	c.expect(healthyWeb("web:1")...)
 	for n, w := range watches {
 		event := must.Receive(c.t, time.Minute, "the Deployment is created", w.ResultChan())

@@ -1,4 +1,5 @@
-package pipelines
+// Package orca runs pipelines through the REST API of a real Orca, for integration suites.
+package orca
 
 import (
 	"context"
@@ -17,27 +18,28 @@ import (
 
 // Final statuses of an execution.
 const (
-	succeeded = "SUCCEEDED"
-	terminal  = "TERMINAL"
-	canceled  = "CANCELED"
+	Succeeded = "SUCCEEDED"
+	Terminal  = "TERMINAL"
+	Canceled  = "CANCELED"
 )
 
 // executionPollInterval is longer than that of testenv.Wait, because many cases poll Orca at the same time.
 const executionPollInterval = 500 * time.Millisecond
 
-// orcaClient calls Orca's REST API.
-type orcaClient struct{ rest testenv.REST }
+// Client calls Orca's REST API.
+type Client struct{ REST testenv.REST }
 
-// execution is one run of a pipeline.
-type execution struct {
+// Execution is one run of a pipeline.
+type Execution struct {
 	ID     string
 	Status string
-	Stages []stageExecution
+	Stages []Stage
 }
 
-type stageExecution struct {
+// Stage is one stage of an execution.
+type Stage struct {
 	RefID, Type, Status string
-	Outputs             object
+	Outputs             map[string]any
 	Context             struct {
 		Exception struct {
 			Details struct {
@@ -55,9 +57,9 @@ type stageExecution struct {
 	}
 }
 
-// start starts a pipeline whose stages run in order, and returns the ID of its execution.
-func (o *orcaClient) start(ctx context.Context, name string, stages []object) (string, error) {
-	var linked []object
+// Start starts a pipeline whose stages run in order, and returns the ID of its execution.
+func (o *Client) Start(ctx context.Context, application, name string, stages ...map[string]any) (string, error) {
+	var linked []map[string]any
 	for i, stage := range stages {
 		stage = maps.Clone(stage)
 		stage["name"], stage["refId"], stage["requisiteStageRefIds"] = stage["type"], strconv.Itoa(i), []string{}
@@ -67,27 +69,29 @@ func (o *orcaClient) start(ctx context.Context, name string, stages []object) (s
 		linked = append(linked, stage)
 	}
 	var response struct{ Ref string }
-	err := o.rest.Do(ctx, http.MethodPost, "/orchestrate", object{
+	err := o.REST.Do(ctx, http.MethodPost, "/orchestrate", map[string]any{
 		"application": application, "name": name, "id": rand.Text(), "limitConcurrent": false, "stages": linked,
-		"trigger": object{"type": "manual", "user": "tester@example.test"},
+		"trigger": map[string]any{"type": "manual", "user": "tester@example.test"},
 	}, &response)
 	return path.Base(response.Ref), err
 }
 
-func (o *orcaClient) cancel(ctx context.Context, id string) error {
-	return o.rest.Do(ctx, http.MethodPut, "/pipelines/"+id+"/cancel", nil, nil)
+// Cancel cancels an execution.
+func (o *Client) Cancel(ctx context.Context, id string) error {
+	return o.REST.Do(ctx, http.MethodPut, "/pipelines/"+id+"/cancel", nil, nil)
 }
 
-func (o *orcaClient) get(ctx context.Context, id string) (*execution, error) {
-	e := &execution{}
-	return e, o.rest.Get(ctx, "/pipelines/"+id, e)
+// Get returns an execution.
+func (o *Client) Get(ctx context.Context, id string) (*Execution, error) {
+	e := &Execution{}
+	return e, o.REST.Get(ctx, "/pipelines/"+id, e)
 }
 
-// wait polls an execution until done reports true. It retries failed requests, because Orca may be restarting.
-func (o *orcaClient) wait(ctx context.Context, id string, done func(*execution) bool) (*execution, error) {
+// Wait polls an execution until done reports true. It retries failed requests, because Orca may be restarting.
+func (o *Client) Wait(ctx context.Context, id string, done func(*Execution) bool) (*Execution, error) {
 	last := "no response"
 	for {
-		e, err := o.get(ctx, id)
+		e, err := o.Get(ctx, id)
 		switch {
 		case err == nil && done(e):
 			return e, nil
@@ -104,22 +108,23 @@ func (o *orcaClient) wait(ctx context.Context, id string, done func(*execution) 
 	}
 }
 
-func (e *execution) finished() bool {
-	return slices.Contains([]string{succeeded, terminal, canceled, "STOPPED"}, e.Status)
+// Finished reports whether the execution has a final status.
+func (e *Execution) Finished() bool {
+	return slices.Contains([]string{Succeeded, Terminal, Canceled, "STOPPED"}, e.Status)
 }
 
-// stage returns the stage at an index of the pipeline. Stages that Orca added do not count.
-func (e *execution) stage(index int) stageExecution {
+// Stage returns the stage at an index of the pipeline. Stages that Orca added do not count.
+func (e *Execution) Stage(index int) Stage {
 	for _, stage := range e.Stages {
 		if stage.RefID == strconv.Itoa(index) {
 			return stage
 		}
 	}
-	return stageExecution{}
+	return Stage{}
 }
 
-// errorText returns the errors that Deck shows for the stages.
-func (e *execution) errorText() string {
+// ErrorText returns the errors that Deck shows for the stages.
+func (e *Execution) ErrorText() string {
 	var texts []string
 	for _, stage := range e.Stages {
 		details := stage.Context.Exception.Details
@@ -131,10 +136,21 @@ func (e *execution) errorText() string {
 	return strings.Join(slices.Compact(slices.DeleteFunc(texts, func(text string) bool { return text == "" })), "\n")
 }
 
-func (e *execution) String() string {
+// TaskLog returns the task log of the first stage, which Deck shows.
+func (e *Execution) TaskLog() string {
+	var lines []string
+	for _, task := range e.Stage(0).Context.Tasks {
+		for _, entry := range task.History {
+			lines = append(lines, entry.Status)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (e *Execution) String() string {
 	var stages []string
 	for _, stage := range e.Stages {
 		stages = append(stages, stage.Type+" "+stage.Status)
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s (%s)\n%s", e.Status, strings.Join(stages, ", "), e.errorText()))
+	return strings.TrimSpace(fmt.Sprintf("%s (%s)\n%s", e.Status, strings.Join(stages, ", "), e.ErrorText()))
 }
