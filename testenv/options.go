@@ -123,6 +123,8 @@ type Options struct {
 	Progress io.Writer `json:"-"`
 	// forTest selects faster variants of programs, for environments that are not benchmarked.
 	forTest bool
+	// replacesEmbedded is true if ClusterVariable changed Cluster. The nodes must then simulate failures, unlike kwok.
+	replacesEmbedded bool
 }
 
 // Versions returns the Clouddriver versions that tests run with, oldest first: the last with Spring Boot 2 and javax,
@@ -179,6 +181,9 @@ func (o *Options) validate() error {
 	if o.Clouddrivers > o.Bridges && !o.WithoutFairlead {
 		return fmt.Errorf("%d Clouddrivers and %d bridges: each Clouddriver needs its own bridge", o.Clouddrivers,
 			o.Bridges)
+	}
+	if err := o.applyClusterVariable(); err != nil {
+		return err
 	}
 	if o.Cluster == "" {
 		o.Cluster = FullCluster

@@ -3,6 +3,7 @@ package testenv
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/fairlead/fairlead/testenv/internal/build"
@@ -30,6 +31,21 @@ const (
 
 // ClusterKinds returns the valid values of Options.Cluster.
 func ClusterKinds() []string { return prepare.Kinds() }
+
+// ClusterVariable is the environment variable that, with the value "full", gives a FullCluster to each test that asks
+// for an EmbeddedCluster.
+const ClusterVariable = "FAIRLEAD_TEST_CLUSTER"
+
+func (o *Options) applyClusterVariable() error {
+	switch kind := os.Getenv(ClusterVariable); {
+	case !o.forTest || o.Cluster != EmbeddedCluster || kind == "" || kind == EmbeddedCluster:
+	case kind == FullCluster:
+		o.Cluster, o.replacesEmbedded = FullCluster, true
+	default:
+		return fmt.Errorf("%s is %q: set it to %s or %s", ClusterVariable, kind, EmbeddedCluster, FullCluster)
+	}
+	return nil
+}
 
 // chooseCluster resolves the kind of cluster to start.
 func (u *launcher) chooseCluster(ctx context.Context) error {
@@ -77,7 +93,7 @@ func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error 
 	switch {
 	case c.plane == nil || u.clusterKind(c) == EmbeddedCluster:
 		return nil // the cluster already has nodes
-	case u.options.Cluster == DockerCluster || c.prebuilt:
+	case u.options.Cluster == DockerCluster || c.prebuilt || u.options.replacesEmbedded:
 		return u.startNodeSimulator(ctx, c)
 	}
 	return u.startKwok(ctx, c)

@@ -90,7 +90,7 @@ func newSuite(t *testing.T) *suite {
 	t.Helper()
 	env := sharedEnv.Get(t)
 	if env.Orca == nil || len(env.Clusters) != 3 || env.Clusters[0].StockAccount == "" ||
-		env.ClusterKind != testenv.EmbeddedCluster {
+		env.ClusterKind != testenv.EmbeddedCluster && env.ClusterKind != testenv.FullCluster {
 		t.Fatalf("start the environment in %s with --orca --stock --clusters 3 --cluster embedded", env.Dir())
 	}
 	admin, err := env.Bridges[0].AdminClient()
@@ -104,10 +104,17 @@ func newSuite(t *testing.T) *suite {
 		client, err := dynamic.NewForConfig(config)
 		must.NoError(t, err)
 		s.clusters = append(s.clusters, cluster{account: info.Account, kube: kube, dynamic: client})
+		if env.ClusterKind == testenv.FullCluster {
+			s.clusters[n].startFakeKubelet(t)
+			s.clusters[n].startFakeAutoscaler(t)
+		}
 	}
 	s.createGroups(t)
 	return s
 }
+
+// wavesWithoutSoak turns off the default soak, which integration/node tests.
+func wavesWithoutSoak() []object { return []object{{"size": 1, "soak": "0s"}} }
 
 // createGroups creates the groups and waits until Clouddriver has them.
 func (s *suite) createGroups(t *testing.T) {
@@ -123,7 +130,7 @@ func (s *suite) createGroups(t *testing.T) {
 		withoutCanaryGroup: {"settle": "9m", "except": []string{s.clusters[canary].account}},
 	}
 	for name, group := range groups {
-		group["name"], group["waves"] = name, []int{1}
+		group["name"], group["waves"] = name, wavesWithoutSoak()
 		group["accounts"] = []string{s.clusters[canary].account, s.clusters[second].account, s.clusters[third].account}
 		definition, err := json.Marshal(group)
 		must.NoError(t, err)

@@ -61,7 +61,7 @@ func (c *testCase) useOwnGroup(settings object) {
 // setOwnGroup creates or replaces the group that is named after the namespace of the case.
 func (c *testCase) setOwnGroup(settings object) error {
 	definition, err := json.Marshal(object{
-		"name": c.namespace, "accounts": c.accounts(canary, second, third), "settle": "9m",
+		"name": c.namespace, "accounts": c.accounts(canary, second, third), "settle": "9m", "waves": wavesWithoutSoak(),
 	}.with(settings))
 	if err != nil {
 		return err

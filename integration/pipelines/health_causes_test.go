@@ -146,6 +146,13 @@ func createClaimWithoutClassIfFailing(c *testCase, n int, fails bool) {
 	claim.Spec.Resources.Requests = corev1.ResourceList{"storage": resource.MustParse("1Gi")}
 	if fails {
 		claim.Spec.StorageClassName = new("absent")
+	} else if c.env.ClusterKind == testenv.FullCluster { // A real control plane has no provisioner.
+		volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: c.namespace}}
+		volume.Spec.AccessModes, volume.Spec.Capacity = claim.Spec.AccessModes, claim.Spec.Resources.Requests
+		volume.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/uploads"}
+		_, err := c.clusters[n].kube.CoreV1().PersistentVolumes().Create(c.ctx, volume, metav1.CreateOptions{})
+		must.NoError(c.t, err)
+		claim.Spec.VolumeName = volume.Name
 	}
 	_, err := c.clusters[n].kube.CoreV1().PersistentVolumeClaims(c.namespace).
 		Create(c.ctx, claim, metav1.CreateOptions{})

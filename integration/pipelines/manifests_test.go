@@ -5,7 +5,7 @@ import (
 	"maps"
 )
 
-// In an embedded cluster, the tag of an image decides what its container does.
+// On a simulated node, the tag of an image decides what its container does.
 const (
 	unreadyImage  = "web:unready"
 	crashingImage = "web:crash"
@@ -64,11 +64,11 @@ func podTemplate(name, image string) object {
 	}
 }
 
-// workload returns a workload with two replicas.
+// workload returns a workload with two replicas. Its readiness probe saves the wait for a minimum uptime.
 func (c *testCase) workload(kind, name, image string) object {
 	return c.manifest("apps/v1", kind, name).with(object{
 		"replicas": 2, "selector": object{"matchLabels": object{"app": name}}, "template": podTemplate(name, image),
-	}, "spec")
+	}, "spec").withContainer(object{"readinessProbe": object{"httpGet": object{"path": "/healthz", "port": 80}}})
 }
 
 func (c *testCase) deployment(image string) object { return c.workload("Deployment", "web", image) }

@@ -152,6 +152,17 @@ func moduleSuiteStep(name string) Step {
 	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
 }
 
+// fullClusterSteps run suites that use the embedded API server again, on real control planes and one Clouddriver
+// release.
+func fullClusterSteps() (steps []Step) {
+	for _, name := range []string{"pipelines", "groups", "replay", "atmostonce"} {
+		step := suiteStep(name)
+		step.Name, step.Env = name+"-full", []string{"FAIRLEAD_TEST_CLUSTER=full", "FAIRLEAD_TEST_MATRIX="}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
 // mysqlStep runs the SQL tests and the end-to-end test on MySQL 8. Steps use MariaDB by default.
 func mysqlStep() Step {
 	return Step{

@@ -79,6 +79,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
 				suiteStep("permissions"),
 			}, postgresSteps()...)},
+			Stage{Steps: fullClusterSteps()},
 		),
 	}
 }
