@@ -44,7 +44,7 @@ func TestGroups_SelectMembersByZoneAndLabelsWhileDisconnected(t *testing.T) {
 			return strings.Contains(body, `"agent-`+c.account)
 		})
 	}
-	const want = `"waves":[{"accounts":["a"],"soakMs":60000}]`
+	const want = `"waves":[{"accounts":["a"]}]`
 	if body := members(); !strings.Contains(body, want) {
 		t.Errorf("%s, want %s", body, want)
 	}

@@ -42,8 +42,7 @@ func recordRollouts(t *testing.T, b *bridgetest.Bridge, folder string) {
 	clusters := &fakeObjects{Objects: map[string]plan.Object{}}
 	for _, s := range rolloutScenarios {
 		connectFakeAgent(t, b, clusters.handle, s.members()...)
-		definition := fmt.Sprintf(`{"name":%q,"accounts":["%[1]s-*"],"waves":[{"size":1,"soak":"0s"},2],`+
-			`"autoRollback":%t,"substitute":true,`+
+		definition := fmt.Sprintf(`{"name":%q,"accounts":["%[1]s-*"],"waves":[1,2],"autoRollback":%t,"substitute":true,`+
 			`"values":{"size":2,"debug":true,"city":"Köln"},"overrides":[{"labels":{"env":"prod"},"values":{"debug":false}},`+
 			`{"accounts":["%[1]s-2"],"values":{"size":7}}]}`, s.group, s.autoRollback)
 		callAdmin(t, b, "SetGroup", fmt.Sprintf(`{"definition":%q}`, definition), &adminv1.SetGroupResponse{})

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/receipt"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -48,6 +49,9 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 				if got.GetLast() != nil {
 					got.Last.Id, got.Last.Reason = "", ""
 				}
+			}
+			if waves := want.GetWaves(); len(waves) > 0 && waves[0].GetSoakMs() == 0 {
+				waves[0].SoakMs = 60_000 // The default soak also applies to existing groups.
 			}
 			if got.GetLast() == nil {
 				continue
@@ -145,6 +149,7 @@ func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	}
 	member, cluster := want.MemberPrefix+"new", &fakeClusters{}
 	cluster.connect(t, b, member)
+	turnOffSoak(t, b, want.Group)
 	var response adminv1.SyncGroupResponse
 	callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":[%q]}`, want.Group, member), &response)
 	if got := cluster.sortedWrites(); !slices.Equal(got, want.Writes) {
@@ -152,6 +157,23 @@ func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	}
 	if !slices.Equal(response.GetOutdated(), want.Outdated) {
 		t.Errorf("outdated resources = %q, want %q", response.GetOutdated(), want.Outdated)
+	}
+}
+
+// turnOffSoak replaces the waves of a stored group, so that a test does not wait for a minute.
+func turnOffSoak(t *testing.T, b *bridgetest.Bridge, name string) {
+	var list adminv1.ListGroupsResponse
+	callAdmin(t, b, "ListGroups", "{}", &list)
+	for _, g := range list.GetGroups() {
+		if g.GetName() != name {
+			continue
+		}
+		definition, err := groupspec.DefinitionOf(g)
+		must.NoError(t, err)
+		definition.Waves = []groupspec.WaveDefinition{{Size: "1", Soak: "0s"}}
+		request, err := definition.ToSetGroupRequest()
+		must.NoError(t, err)
+		callAdmin(t, b, "SetGroup", protojson.Format(request), &adminv1.SetGroupResponse{})
 	}
 }
 
