@@ -336,7 +336,7 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 		out, _ := runCLI(t, "doctor")
 		return !strings.Contains(out, "agents-reach")
 	})
-	expectDoctor("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled")
+	expectDoctor("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled", "wait for the agent")
 	expectDoctor("--agents-address 127.0.0.1:1", cmdutil.ExitCheckFailed, "agents-reach",
 		"the agent endpoint 127.0.0.1:1 is unreachable from this host", "publishNotReadyAddresses")
 	expectDoctor("--agents-address "+c.Admin.Address, cmdutil.ExitCheckFailed, "did not complete a TLS handshake as a bridge",

@@ -111,7 +111,8 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectSuccess(secure+" --ca-file "+file, "test-bridge")
-	expectSuccess("accounts list", "No accounts found")
+	expectSuccess("accounts list", "No accounts found", "wait for the agent")
+	expectSuccess("status", "wait for the agent")
 	expectSuccess("token list", "No tokens found")
 
 	var token struct{ ID, Token string }

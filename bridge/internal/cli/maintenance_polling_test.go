@@ -140,7 +140,7 @@ func TestMaintenance_InPollingMode(t *testing.T) {
 		expectOutput(t, "doctor", cmdutil.ExitCheckFailed, "1 error", "the plugin is too old for polling mode")
 		for _, cache := range []string{"sql", "redis"} {
 			reportFakeSelfCheck(t, b, cache)
-			expectOutput(t, "doctor"+redis, 0, "0 errors, 0 warnings", "mode polling")
+			expectOutput(t, "doctor"+redis, 0, "0 errors, 1 warning", "no accounts yet", "mode polling")
 		}
 		files := readSupportBundle(t)
 		for _, name := range []string{"configuration.json", "status.json", "doctor.json"} {

@@ -67,6 +67,8 @@ type Target struct {
 	AccountProblems map[string]string
 	// AccountsError is why a running bridge could not list its accounts, or "".
 	AccountsError string
+	// HasNoAccounts is true if a running bridge has listed its accounts and found none.
+	HasNoAccounts bool
 	// PollProblems lists the failed, denied and missing polls in polling mode.
 	PollProblems []polls.Problem
 	// UnlistedResources maps each account that an agent serves to the kinds and namespaces that the agent cannot list.
@@ -211,7 +213,8 @@ func CheckNames() (names []string) {
 
 func allChecks() []check {
 	return slices.Concat(databaseChecks(), certificateChecks(), fleetChecks(), selfChecks(), cacheModeChecks(),
-		cacheProbeChecks(), groupChecks(), replacementChecks(), spinnakerChecks(), headerChecks(), endpointChecks())
+		cacheProbeChecks(), dialectChecks(), groupChecks(), replacementChecks(), spinnakerChecks(), headerChecks(),
+		endpointChecks())
 }
 
 const databaseTimeout = 15 * time.Second

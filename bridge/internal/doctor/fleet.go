@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -120,9 +121,12 @@ func fleetChecks() []check {
 	}
 }
 
-// checkAccountList reports that the health of the accounts is unknown. The finding is only a warning, because the
-// bridge may be starting, and the database has its own checks.
+// checkAccountList reports that there are no accounts, or that their health is unknown. The finding is only a warning,
+// because an agent or the bridge may be starting, and the database has its own checks.
 func checkAccountList(env *checkInput) []Finding {
+	if env.HasNoAccounts {
+		return warningFinding("there are no accounts yet", accounthealth.NoAccountsAdvice)
+	}
 	if env.AccountsError == "" {
 		return nil
 	}

@@ -29,6 +29,7 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 	result := &clouddriverv1.SelfCheck{
 		CommandsVerified: reported.GetCommandsVerified(),
 		FiatEnabled:      reported.FiatEnabled,
+		MysqlOnlySyntax:  reported.MysqlOnlySyntax,
 		Cache:            truncate.Bytes(reported.GetCache(), maxSelfCheckTextBytes),
 		Error:            truncate.Bytes(reported.GetError(), maxSelfCheckTextBytes),
 	}

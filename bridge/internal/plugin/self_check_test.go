@@ -11,11 +11,11 @@ import (
 func TestSelfCheck_KeepsWorstResultUntilItExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Server
-		verified := &clouddriverv1.SelfCheck{CommandsVerified: true}
+		verified := &clouddriverv1.SelfCheck{CommandsVerified: true, MysqlOnlySyntax: new(true)}
 		s.selfCheck.record(&clouddriverv1.SelfCheck{}, time.Now())
 		s.selfCheck.record(verified, time.Now())
 		s.selfCheck.record(nil, time.Now())
-		if !s.SelfCheck().GetCommandsVerified() {
+		if !s.SelfCheck().GetCommandsVerified() || !s.SelfCheck().GetMysqlOnlySyntax() {
 			t.Errorf("got %v, want a verified result", s.SelfCheck())
 		}
 		s.selfCheck.record(&clouddriverv1.SelfCheck{Error: "bypassed"}, time.Now())

@@ -90,6 +90,7 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 		target.AccountsError = strings.TrimPrefix(err.Error(), connect.CodeOf(err).String()+": ")
 		return
 	}
+	target.HasNoAccounts = len(list.Msg.GetAccounts()) == 0
 	target.AccountProblems, target.UnlistedResources = map[string]string{}, map[string][]string{}
 	for _, a := range list.Msg.GetAccounts() {
 		name := a.GetName()

@@ -72,7 +72,7 @@ func listAccounts(o *cmdutil.Options, c *cobra.Command, filter *accountFilter, w
 			case len(accounts) > 0:
 				printAccounts(o, w, accounts, time.Now())
 			case filter.isEmpty():
-				fmt.Fprintln(w, `No accounts found. Run "fairlead agent join" to connect a cluster.`)
+				fmt.Fprintln(w, "No accounts found: "+accounthealth.NoAccountsAdvice+".")
 			default:
 				fmt.Fprintln(w, "No accounts match the filters.")
 			}

@@ -56,6 +56,10 @@ the agents of all bridges.`,
 // printHealthSummary prints the number of accounts for each health value. For each value except Healthy, it also prints
 // the first few account names. A last row names the accounts with a kind or namespace that cannot be listed.
 func printHealthSummary(w io.Writer, accounts []*adminv1.Account) {
+	if len(accounts) == 0 {
+		output.PrintRow(w, "ACCOUNTS", "0 ("+accounthealth.NoAccountsAdvice+")")
+		return
+	}
 	names := map[accounthealth.Health][]string{}
 	var incomplete []string
 	for _, a := range accounts {

@@ -2275,9 +2275,11 @@ type SelfCheck struct {
 	// Where this Clouddriver keeps its cache: "sql", "redis" or "memory". Empty for older plugins, which require "sql".
 	Cache string `protobuf:"bytes,4,opt,name=cache,proto3" json:"cache,omitempty"`
 	// Whether this Clouddriver uses Fiat. Unset for plugins that send no UserAccess.
-	FiatEnabled   *bool `protobuf:"varint,5,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FiatEnabled *bool `protobuf:"varint,5,opt,name=fiat_enabled,json=fiatEnabled,proto3,oneof" json:"fiat_enabled,omitempty"`
+	// Whether Clouddriver writes its cache with syntax that MySQL accepts and MariaDB does not. Unset if unknown.
+	MysqlOnlySyntax *bool `protobuf:"varint,6,opt,name=mysql_only_syntax,json=mysqlOnlySyntax,proto3,oneof" json:"mysql_only_syntax,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SelfCheck) Reset() {
@@ -2341,6 +2343,13 @@ func (x *SelfCheck) GetCache() string {
 func (x *SelfCheck) GetFiatEnabled() bool {
 	if x != nil && x.FiatEnabled != nil {
 		return *x.FiatEnabled
+	}
+	return false
+}
+
+func (x *SelfCheck) GetMysqlOnlySyntax() bool {
+	if x != nil && x.MysqlOnlySyntax != nil {
+		return *x.MysqlOnlySyntax
 	}
 	return false
 }
@@ -2918,14 +2927,16 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\x06row_id\x18\x03 \x01(\tR\x05rowId\"C\n" +
 	"\x10CacheProbeResult\x12\x19\n" +
 	"\bprobe_id\x18\x01 \x01(\tR\aprobeId\x12\x14\n" +
-	"\x05found\x18\x02 \x01(\bR\x05found\"\xb9\x01\n" +
+	"\x05found\x18\x02 \x01(\bR\x05found\"\x80\x02\n" +
 	"\tSelfCheck\x12+\n" +
 	"\x11commands_verified\x18\x01 \x01(\bR\x10commandsVerified\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x14\n" +
 	"\x05cache\x18\x04 \x01(\tR\x05cache\x12&\n" +
-	"\ffiat_enabled\x18\x05 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01B\x0f\n" +
-	"\r_fiat_enabled\"\xf2\x01\n" +
+	"\ffiat_enabled\x18\x05 \x01(\bH\x00R\vfiatEnabled\x88\x01\x01\x12/\n" +
+	"\x11mysql_only_syntax\x18\x06 \x01(\bH\x01R\x0fmysqlOnlySyntax\x88\x01\x01B\x0f\n" +
+	"\r_fiat_enabledB\x14\n" +
+	"\x12_mysql_only_syntax\"\xf2\x01\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\rR\x06agents\x12\x1a\n" +

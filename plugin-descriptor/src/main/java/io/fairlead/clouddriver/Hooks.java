@@ -111,6 +111,7 @@ final class Hooks implements BeanPostProcessor {
         new StatusInterceptor(limiter, isAgentAccount).installForJobs(bean);
       } else if (type.equals(Clouddriver.SQL_CONTEXT)) {
         TaskOrder.install(bean);
+        selfCheck.addSqlContext(SqlSyntax.isMysqlOnly(bean));
       }
       return bean;
     });

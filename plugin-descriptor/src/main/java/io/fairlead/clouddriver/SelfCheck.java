@@ -1,6 +1,7 @@
 package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.credentials.Credentials;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -36,6 +37,8 @@ final class SelfCheck {
   private volatile String error;
   private volatile boolean commandsVerified;
   private volatile String cache = "";
+  /** This is null until Clouddriver has created an SQL context. */
+  private volatile Boolean mysqlOnlySyntax;
 
   /** Reports whether a command belongs to the check, and records that it has reached the executor. */
   static boolean intercept(List<String> command) {
@@ -89,6 +92,11 @@ final class SelfCheck {
     this.cache = cache;
   }
 
+  /** Records the syntax of an SQL context. Clouddriver has two contexts if the dialects of its pools differ. */
+  void addSqlContext(boolean isMysqlOnly) {
+    mysqlOnlySyntax = isMysqlOnly || Boolean.TRUE.equals(mysqlOnlySyntax);
+  }
+
   boolean usesSqlCache() {
     return cache.equals(Preconditions.SQL_CACHE);
   }
@@ -104,8 +112,12 @@ final class SelfCheck {
 
   /** Returns the protocol's {@code GetStatusRequest}. */
   Map<String, ?> toMessage(boolean fiatEnabled) {
-    return Map.of("selfCheck",
+    Map<String, Object> result = new HashMap<>(
         Map.of("commandsVerified", commandsVerified, "error", Objects.toString(error, ""), "warnings", warnings(),
             "cache", cache, "fiatEnabled", fiatEnabled));
+    if (mysqlOnlySyntax != null) {
+      result.put("mysqlOnlySyntax", mysqlOnlySyntax);
+    }
+    return Map.of("selfCheck", result);
   }
 }

@@ -26,6 +26,16 @@ class SelfCheckTest {
   }
 
   @Test
+  void reportsMysqlOnlySyntaxIfAnySqlContextHasIt() {
+    assertFalse(message().has("mysqlOnlySyntax"));
+    check.addSqlContext(false);
+    assertEquals("false", message().path("mysqlOnlySyntax").asText());
+    check.addSqlContext(true);
+    check.addSqlContext(false);
+    assertTrue(message().path("mysqlOnlySyntax").asBoolean());
+  }
+
+  @Test
   void passesWithoutABridgeIfTheCommandReachesTheExecutor() {
     AgentJobExecutor executor = new AgentJobExecutor(null, null, Duration.ZERO, Duration.ZERO);
     List<String> command = List.of((String) SelfCheck.ACCOUNT_DEFINITION.get("kubectlExecutable"), "get", "namespace");
