@@ -131,7 +131,9 @@ func fleetManifest(image string) map[string]any {
 				"spec": map[string]any{"containers": []any{map[string]any{
 					"name": "web", "image": image,
 					"readinessProbe": map[string]any{"tcpSocket": map[string]any{"port": 8080}},
-					"env":            []any{map[string]any{"name": "HOST", "value": "((fairlead.account)).example.com"}},
+					"env": []any{
+						map[string]any{"name": "HOST", "value": "((fairlead.account)).example.com"},
+					},
 				}}},
 			},
 		},
