@@ -141,6 +141,12 @@ func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
+// withRunPattern returns step with only the tests that match pattern.
+func withRunPattern(step Step, pattern string) Step {
+	step.Test.Run = pattern
+	return step
+}
+
 // withSkipPattern returns step without the tests that match pattern.
 func withSkipPattern(step Step, pattern string) Step {
 	step.Test.Skip = pattern

@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
-			pluginStep(),
+			withRunPattern(suiteStep("node"), "^TestCanary_"), pluginStep(),
 			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), postgresGateStep(), packagerStep(),
 		}},
 	)}
@@ -77,7 +77,7 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: append([]Step{
 				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
 				suiteStep("tenfold"), suiteStep("pipelines"), suiteStep("field"), moduleSuiteStep("operate"),
-				suiteStep("permissions"),
+				suiteStep("permissions"), suiteStep("node"),
 			}, postgresSteps()...)},
 			Stage{Steps: fullClusterSteps()},
 		),

@@ -68,6 +68,7 @@ func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	gate, full := stepNames(tier(t, "test")), stepNames(tier(t, "test-all"))
 	for _, name := range []string{
 		"format", "generated", "lint", "lint-install", "lint-operate", "lint-java", "plugin", "compat", "mainjob",
+		"node",
 	} {
 		if !slices.Contains(gate, name) {
 			t.Errorf("make test lacks step %s", name)
