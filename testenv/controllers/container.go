@@ -14,8 +14,8 @@ import (
 // Image tags that simulate a failure.
 const (
 	tagMissing = "missing" // The image cannot be pulled.
-	tagCrash   = "crash"   // The container exits immediately with an error.
-	tagOOM     = "oom"     // The container is killed immediately because it is out of memory.
+	tagCrash   = "crash"   // The container exits with an error.
+	tagOOM     = "oom"     // The container is killed because it is out of memory.
 	tagFlaky   = "flaky"   // The container exits with an error once, and runs normally after its restart.
 	tagUnready = "unready" // The container runs, but all of its probes fail.
 )
@@ -24,6 +24,8 @@ const (
 const (
 	// containerRunDuration is how long a container runs if its pod's restart policy is not Always.
 	containerRunDuration = 2 * time.Second
+	// briefReadyDuration is how long a failing container is ready if no probe prevents that.
+	briefReadyDuration = 2 * time.Second
 	// kubeletSyncDelay is how long a status shows an exit or a failed pull before the kubelet reacts to it.
 	kubeletSyncDelay = 2 * time.Second
 	// minBackoffDelay and maxBackoffDelay bound the kubelet's backoff for restarts and image pulls.
@@ -109,7 +111,8 @@ func (c *container) create() {
 	image := c.spec.Image
 	c.status.ImageID = fmt.Sprintf("%s@sha256:%x", strings.TrimSuffix(image, ":"+c.tag()), sha256.Sum256([]byte(image)))
 	c.start()
-	if tag := c.tag(); (tag == tagCrash || tag == tagOOM) && c.pod.Spec.RestartPolicy != corev1.RestartPolicyNever {
+	if tag := c.tag(); (tag == tagCrash || tag == tagOOM) && c.status.State.Terminated != nil &&
+		c.pod.Spec.RestartPolicy != corev1.RestartPolicyNever {
 		// The first restart has no backoff, so a crash loop begins with the second exit.
 		c.status.LastTerminationState = c.status.State
 		c.restart()
@@ -132,11 +135,15 @@ func (c *container) restart() {
 // run sets the status of a container that was started at the given time. An init container completes immediately.
 func (c *container) run(started metav1.Time) {
 	tag, policy := c.tag(), cmp.Or(c.pod.Spec.RestartPolicy, corev1.RestartPolicyAlways)
+	exits := tag == tagCrash || tag == tagOOM || tag == tagFlaky && c.status.RestartCount == 0
+	if exits && policy == corev1.RestartPolicyAlways && !c.isInit && c.isReadyWhenRunning() {
+		exits = c.hasElapsed(started, briefReadyDuration)
+	}
 	switch {
-	case tag == tagCrash, tag == tagFlaky && c.status.RestartCount == 0:
-		c.exit(started, "Error", 1)
-	case tag == tagOOM:
+	case exits && tag == tagOOM:
 		c.exit(started, "OOMKilled", 137)
+	case exits:
+		c.exit(started, "Error", 1)
 	case c.isInit && !c.isSidecar(),
 		policy != corev1.RestartPolicyAlways && c.hasElapsed(started, containerRunDuration):
 		c.exit(started, "Completed", 0)

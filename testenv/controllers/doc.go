@@ -26,6 +26,10 @@
 //	a volume whose claim does not exist              Unschedulable
 //	a pod that the API server forbids                FailedCreate events; ReplicaFailure on ReplicaSet and Deployment
 //
+// As on a real node, a server without a readiness or startup probe is ready until it exits or its liveness probe kills
+// it. With "crash", "oom" and "flaky", each failing run then lasts up to two seconds. TestSimulator_MatchesNode in
+// integration/node compares these failures with a real node.
+//
 // The embedded API server forbids a pod that exceeds the limit "pods" of a ResourceQuota, and a privileged container in
 // a namespace with the label pod-security.kubernetes.io/enforce=baseline. A pod recovers when its cause is removed.
 //

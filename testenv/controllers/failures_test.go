@@ -67,11 +67,16 @@ func TestContainer_FailsOverTime(t *testing.T) {
 		{"missing", "image: 'web:missing'", []string{
 			"0 Pending ImagePullBackOff", "10 Pending ErrImagePull", "12 Pending ImagePullBackOff",
 		}, `Failed x2: Failed to pull image "web:missing": rpc error: code = NotFound`},
-		{"crash", "image: 'web:crash'", []string{
+		{"crash without probes", "image: 'web:crash'", []string{
+			"0 Running ready", "2 Running exited 1", "4 Running ready, restart 1 after Error 1",
+			"6 Running exited 1, restart 1 after Error 1", "8 Running CrashLoopBackOff, restart 1 after Error 1",
+			"16 Running ready, restart 2 after Error 1", "18 Running exited 1, restart 2 after Error 1",
+		}, "BackOff x1"},
+		{"crash", "image: 'web:crash', readinessProbe: {}", []string{
 			"0 Running CrashLoopBackOff, restart 1 after Error 1", "10 Running exited 1, restart 2 after Error 1",
 			"12 Running CrashLoopBackOff, restart 2 after Error 1",
 		}, "BackOff x2: Back-off restarting failed container main in pod web_shop("},
-		{"oom", "image: 'web:oom'", []string{
+		{"oom", "image: 'web:oom', startupProbe: {}", []string{
 			"0 Running CrashLoopBackOff, restart 1 after OOMKilled 137",
 			"10 Running exited 137, restart 2 after OOMKilled 137",
 			"12 Running CrashLoopBackOff, restart 2 after OOMKilled 137",
@@ -82,7 +87,7 @@ func TestContainer_FailsOverTime(t *testing.T) {
 		{"readiness", "image: 'web:unready'", []string{"0 Running"},
 			"Unhealthy x2: Readiness probe failed: HTTP probe failed with statuscode: 503"},
 		{"liveness", "image: 'web:unready', livenessProbe: {periodSeconds: 2}", []string{
-			"0 Running", "4 Running exited 143", "6 Running, restart 1 after Error 143",
+			"0 Running ready", "4 Running exited 143", "6 Running ready, restart 1 after Error 143",
 			"10 Running exited 143, restart 1 after Error 143",
 			"12 Running CrashLoopBackOff, restart 1 after Error 143",
 		}, "Killing x2: Container main failed liveness probe, will be restarted"},

@@ -22,12 +22,20 @@ func (c *container) probe(started metav1.Time) {
 	case c.spec.StartupProbe != nil: // The other probes do not run until the startup probe succeeds.
 		c.status.Started = new(false)
 		c.failProbeAndKill("Startup", c.spec.StartupProbe, started)
+	case c.spec.LivenessProbe != nil && c.isReadyWhenRunning():
+		c.status.Ready = true
+		c.failProbeAndKill("Liveness", c.spec.LivenessProbe, started)
 	default:
 		c.failProbe("Readiness", readiness, started)
 		if c.spec.LivenessProbe != nil {
 			c.failProbeAndKill("Liveness", c.spec.LivenessProbe, started)
 		}
 	}
+}
+
+// isReadyWhenRunning reports whether the container has no probe that delays its readiness.
+func (c *container) isReadyWhenRunning() bool {
+	return c.spec.ReadinessProbe == nil && c.spec.StartupProbe == nil
 }
 
 // failProbe plans the event of a probe that always fails. It returns the number of failures since the container
