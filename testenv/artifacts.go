@@ -19,14 +19,35 @@ func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
 
 // Artifacts are the programs and files of an environment, for callers that start them in containers instead of with Up.
 type Artifacts struct {
+	ClouddriverArtifacts
+
 	Kube, Kwok, KwokStages, Kubectl string
 	MariaDB, MariaDBInstall         string
-	Java                            string
+}
+
+// ClouddriverArtifacts are the files that run a Clouddriver.
+type ClouddriverArtifacts struct {
+	Java string
 	// ClassPath is Clouddriver's class path, and ClouddriverMain is the class to start.
 	ClassPath, ClouddriverMain string
 	// Jakarta reports whether Clouddriver is of the newer generation, which must be configured with the MariaDB
 	// dialect.
 	Jakarta bool
+}
+
+// FindClouddriver finds a Clouddriver version, or another of the same generation.
+func FindClouddriver(ctx context.Context, version string, progress io.Writer) (ClouddriverArtifacts, error) {
+	cache, err := openCacheWithProgress(progress)
+	if err != nil {
+		return ClouddriverArtifacts{}, err
+	}
+	found, err := cache.ClouddriverOrSameGeneration(ctx, version)
+	if err != nil {
+		return ClouddriverArtifacts{}, err
+	}
+	java, err := cache.Tool(ctx, build.Java())
+	return ClouddriverArtifacts{Java: java, ClassPath: found.ClassPath, ClouddriverMain: found.Main,
+		Jakarta: found.Generation == build.Jakarta}, err
 }
 
 // FindArtifacts finds or builds the artifacts for a Clouddriver version. If that version is missing, it uses another of
@@ -37,6 +58,9 @@ func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Ar
 		return nil, err
 	}
 	artifacts := &Artifacts{}
+	if artifacts.ClouddriverArtifacts, err = FindClouddriver(ctx, version, progress); err != nil {
+		return nil, err
+	}
 	for _, step := range []struct {
 		into *string
 		find func() (string, error)
@@ -47,15 +71,6 @@ func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Ar
 		{&artifacts.Kubectl, func() (string, error) { return cache.Go(ctx, build.Kubectl()) }},
 		{&artifacts.MariaDB, func() (string, error) { return cache.Tool(ctx, build.MariaDB()) }},
 		{&artifacts.MariaDBInstall, func() (string, error) { return cache.Tool(ctx, build.MariaDBInstall()) }},
-		{&artifacts.Java, func() (string, error) { return cache.Tool(ctx, build.Java()) }},
-		{&artifacts.ClassPath, func() (string, error) {
-			found, err := cache.ClouddriverOrSameGeneration(ctx, version)
-			if err != nil {
-				return "", err
-			}
-			artifacts.Jakarta, artifacts.ClouddriverMain = found.Generation == build.Jakarta, found.Main
-			return found.ClassPath, nil
-		}},
 	} {
 		if *step.into, err = step.find(); err != nil {
 			return nil, err

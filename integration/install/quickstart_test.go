@@ -32,7 +32,6 @@ const (
 )
 
 // quickstart runs the commands of the install guide as they are printed, in a directory outside the repository.
-// Spinnaker and the agent are in two clusters, and their pods run as local processes.
 type quickstart struct {
 	t *testing.T
 	// dir is the user's working directory. The user's spinnaker-kustomize is next to it.
@@ -52,23 +51,43 @@ type quickstart struct {
 // newQuickstart applies the user's Spinnaker to a namespace, which is also the namespace of the current context.
 func newQuickstart(t *testing.T, dir, namespace, registry string) *quickstart {
 	t.Helper()
+	q := prepareQuickstart(t, testenv.Kube(t).Kubeconfig, dir, namespace, registry)
+	q.applyBase()
+	return q
+}
+
+// prepareQuickstart creates the user's kubeconfig and spinnaker-kustomize.
+func prepareQuickstart(t *testing.T, kubeconfig, dir, namespace, registry string) *quickstart {
+	t.Helper()
 	steps, _ := splitInstallGuide(t)
-	cluster, tools := testenv.Kube(t), t.TempDir()
+	tools := t.TempDir()
 	must.NoError(t, os.Symlink(testenv.Program(t, testenv.KubectlProgram), filepath.Join(tools, "kubectl")))
 	q := &quickstart{t: t, dir: dir, namespace: namespace, steps: steps, config: clientcmdapi.NewConfig(),
 		bridges: fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))}
 	q.env = append(userEnvironment(), "PATH="+tools+":"+os.Getenv("PATH"), "KUBECONFIG="+q.kubeconfig(),
 		"REGISTRY="+registry, "BRIDGES="+q.bridges, "AGENT_NETWORK=127.0.0.0/8")
 	q.config.CurrentContext = "spinnaker"
-	q.addContext("spinnaker", cluster.Kubeconfig, namespace)
+	q.addContext("spinnaker", kubeconfig, namespace)
 
-	base := filepath.Join(dir, "../spinnaker-kustomize")
-	must.NoError(t, os.CopyFS(base, os.DirFS(kustomizeBase)))
-	file := filepath.Join(base, "kustomization.yml")
-	must.NoError(t, os.WriteFile(file,
-		[]byte(strings.Replace(readFile(t, file), "namespace: spinnaker", "namespace: "+namespace, 1)), 0o600))
-	q.shell("kubectl create namespace " + namespace + " && kubectl apply -k ../spinnaker-kustomize")
+	must.NoError(t, os.CopyFS(filepath.Join(dir, "../spinnaker-kustomize"), os.DirFS(kustomizeBase)))
+	q.editBase("kustomization.yml", "namespace: spinnaker", "namespace: "+namespace)
 	return q
+}
+
+// editBase replaces text in a file of the user's spinnaker-kustomize.
+func (q *quickstart) editBase(name, from, to string) {
+	q.t.Helper()
+	file := filepath.Join(q.dir, "../spinnaker-kustomize", name)
+	content := readFile(q.t, file)
+	if !strings.Contains(content, from) {
+		q.t.Fatalf("%s does not contain %q", name, from)
+	}
+	must.NoError(q.t, os.WriteFile(file, []byte(strings.ReplaceAll(content, from, to)), 0o600))
+}
+
+func (q *quickstart) applyBase() {
+	q.t.Helper()
+	q.shell("kubectl create namespace " + q.namespace + " && kubectl apply -k ../spinnaker-kustomize")
 }
 
 // userEnvironment returns the environment without the variables of an outer make, and without any that would tell the
@@ -129,6 +148,7 @@ func (q *quickstart) liveObjects(context, namespace string) (all []*object) {
 }
 
 // installAndDeploy runs steps 2 to 5, and then a pipeline. useImages gives a pod the programs of its images.
+// Spinnaker and the agent are in two clusters, and their pods run as local processes.
 func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 	t := q.t
 	q.runStep(2)
@@ -207,12 +227,16 @@ func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 	return all
 }
 
+// gateHeaders returns the headers that Gate sends for a user who has a role of each account.
+func gateHeaders(accounts ...string) http.Header {
+	return http.Header{"X-Spinnaker-User": {"alice"}, "X-Spinnaker-Accounts": {strings.Join(accounts, ",")}}
+}
+
 // runPipeline deploys the story's application with a Deploy (Manifest) stage.
 func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	ctx, orca := must.Context(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
-	// Gate sends these headers for a user who has one of the account's roles.
-	orca.Header = http.Header{"X-Spinnaker-User": {"alice"}, "X-Spinnaker-Accounts": {s.Account}}
+	orca.Header = gateHeaders(s.Account)
 	var started struct{ Ref string }
 	must.NoError(t, orca.Do(ctx, http.MethodPost, "/orchestrate", map[string]any{
 		"application": s.App, "name": "deploy", "id": "deploy", "trigger": map[string]any{"type": "manual"},
