@@ -192,9 +192,12 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 		defer stop()
 		defer stopPlugin()
 		// serveCtx ends on a shutdown request, or when another component fails.
-		serveCtx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(runCtx, cancel)()
+		serveCtx, cancel := context.WithCancel(runCtx)
+		group.Go(func() error {
+			defer cancel()
+			b.awaitShutdown(ctx, runCtx)
+			return nil
+		})
 		return b.serve(serveCtx, runCtx, func() {
 			stopPlugin()
 			// An accepted operation may need an agent on another bridge, so the other components keep running until the

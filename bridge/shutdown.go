@@ -26,3 +26,26 @@ func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
 	})
 	return runCtx
 }
+
+// endpointRemovalDelay is how long a standalone bridge keeps serving after a shutdown request. Kubernetes removes a pod
+// from its Services while it signals the pod, so new connections still arrive for a moment. A preStop hook cannot
+// provide the delay: the image has no shell, and the sleep action needs Kubernetes 1.30.
+const endpointRemovalDelay = 5 * time.Second
+
+// awaitShutdown returns when the bridge must drain after ctx has ended, or as soon as runCtx ends.
+func (b *Bridge) awaitShutdown(ctx, runCtx context.Context) {
+	select {
+	case <-runCtx.Done():
+		return
+	case <-ctx.Done():
+	}
+	if !b.cfg.Plugin.MutualTLS || !b.statusMonitor.IsReady() {
+		return
+	}
+	b.pluginServer.DisableKeepAlives()
+	b.log.Info("shutdown requested; serving until Services stop routing to this bridge", "within", endpointRemovalDelay)
+	select {
+	case <-runCtx.Done():
+	case <-time.After(endpointRemovalDelay):
+	}
+}

@@ -263,9 +263,9 @@ func TestMigrationService_DoesNotConflictWithArmory(t *testing.T) {
 	}
 }
 
-// TestAgentService_IncludesUnreadyPods checks that each path's Service selects the bridge pods whether or not they are
-// ready, and targets their agent port.
-func TestAgentService_IncludesUnreadyPods(t *testing.T) {
+// TestAgentService_SelectsBridges checks that each path's Service targets the agent port of the bridge pods. It must
+// include unready pods only for sidecars, whose readiness depends on Clouddriver.
+func TestAgentService_SelectsBridges(t *testing.T) {
 	beside := renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "service.yml"))
 	})
@@ -276,9 +276,8 @@ func TestAgentService_IncludesUnreadyPods(t *testing.T) {
 			d, name = path.bridges(t, all), "fairlead-bridge-grpc"
 		}
 		s := findObject[corev1.Service](t, append(slices.Clone(all), beside...), "Service", name)
-		if !s.Spec.PublishNotReadyAddresses {
-			t.Errorf("%s: Service %s excludes pods that are not ready, and their agents would be lost", path.name,
-				name)
+		if want := path.bridges == nil; s.Spec.PublishNotReadyAddresses != want {
+			t.Errorf("%s: publishNotReadyAddresses of Service %s must be %t", path.name, name, want)
 		}
 		if !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(d.Spec.Template.Labels)) {
 			t.Errorf("%s: Service %s selects %v, and the pods have %v", path.name, name, s.Spec.Selector,

@@ -106,7 +106,8 @@ metadata:
   name: fairlead-bridge-grpc
 spec:
   selector: {app.kubernetes.io/name: fairlead-bridge}
-  publishNotReadyAddresses: true
+  # Otherwise, agents would also be routed to pods that are starting or have stopped.
+  publishNotReadyAddresses: false
   ports:
     - {name: grpc, port: 9091, targetPort: grpc, protocol: TCP, appProtocol: tcp}
 ---

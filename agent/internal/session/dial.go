@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -77,7 +78,17 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 		// The passthrough scheme leaves name resolution to the proxy.
 		return grpc.NewClient("passthrough:///"+address, append(options, grpc.WithContextDialer(proxy.Dial))...)
 	}
-	return grpc.NewClient(address, options...)
+	return grpc.NewClient(address, append(options, grpc.WithContextDialer(dialDirect))...)
+}
+
+// connectTimeout limits a TCP handshake, and allows for two lost packets. A Service or a load balancer can route an
+// attempt to a pod that no longer exists. The agent must try again while operations still wait for it, which they do
+// for 15 seconds by default. gRPC's own limit of 20 seconds still applies to the TLS handshake with a busy bridge.
+const connectTimeout = 4 * time.Second
+
+// dialDirect connects to a resolved address. It disables TCP keepalive, because a session has its own heartbeat.
+func dialDirect(ctx context.Context, address string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: connectTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", address)
 }
 
 // explainingCredentials are TLS credentials that explain a failed handshake, before gRPC reduces the error to text.

@@ -38,7 +38,7 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", env.AgentEndpoint.Address)
 	if err != nil {
 		return errorFinding(fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", env.AgentEndpoint.Address, err),
-			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
+			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses only for sidecars, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
 	}
 	defer func() { _ = conn.Close() }()
 	if env.AgentEndpoint.CAPin == "" {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -106,6 +107,7 @@ type Server struct {
 	stopping         chan struct{} // closed at shutdown; account streams end immediately, operations get drainTimeout
 	outdatedPlugins  chan struct{} // holds at most one notification; see OutdatedPlugins
 	rejectedRequests prometheus.Counter
+	noKeepAlives     atomic.Bool
 }
 
 var _ clouddriverv1connect.ClouddriverServiceHandler = (*Server)(nil)
@@ -212,8 +214,19 @@ func (s *Server) Handler() http.Handler {
 			return connect.NewError(connect.CodeInternal, errors.New("internal error in the bridge (see the bridge log)"))
 		}),
 	))
-	return s.requirePluginCaller(s.callTracker.track(mux))
+	handler := s.requirePluginCaller(s.callTracker.track(mux))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// An account stream lasts until the shutdown, so its connection must never return to the plugin's pool.
+		if s.noKeepAlives.Load() || r.URL.Path == clouddriverv1connect.ClouddriverServiceWatchAccountsProcedure {
+			w.Header().Set("Connection", "close")
+		}
+		handler.ServeHTTP(w, r)
+	})
 }
+
+// DisableKeepAlives closes each connection after its next response, which moves the plugin to other bridges. Idle
+// connections stay open, because the plugin cannot tell whether a request on a closing connection was started.
+func (s *Server) DisableKeepAlives() { s.noKeepAlives.Store(true) }
 
 // GetStatus returns the bridge's status for Clouddriver's health endpoint. It also records the plugin's reports.
 func (s *Server) GetStatus(_ context.Context, request *connect.Request[clouddriverv1.GetStatusRequest]) (
