@@ -18,7 +18,8 @@ func TestGroupCreateAndEdit_PreviewAndKeepOtherSettings(t *testing.T) {
 	f := newGroupFixture(t)
 	f.connect("shop-1", "shop-2", "shop-3")
 	const create = "group create eu --accounts shop-1,shop-2,shp-3 --max-concurrent 5 --auto-rollback"
-	expectOutput(t, create+" --dry-run", 0, "would be created", "1 1 (soak 1m0s) shop-1 2 1 shop-2", `"shp-3" matches no account`)
+	expectOutput(t, create+" --dry-run", 0, "would be created", "1 1 (soak 1m0s) shop-1 2 1 shop-2",
+		`"shp-3" matches no account`)
 	expectOutput(t, "group edit eu --waves 1", cmdutil.ExitNotFound, "no such group")
 	expectOutput(t, create, 0, "Created group eu", "1 1 (soak 1m0s) shop-1")
 	expectOutput(t, "group create eu --accounts shop-3", cmdutil.ExitFailed, `group "eu" already exists`)
