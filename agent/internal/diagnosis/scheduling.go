@@ -108,7 +108,7 @@ func isClaimProblem(schedulerMessage string) bool {
 
 // describeSchedulerMessage returns the scheduler's reasons without node counts and without its notes on preemption.
 func describeSchedulerMessage(pod *corev1.Pod, message string) string {
-	for _, note := range []string{" no new claims to deallocate", " preemption: "} {
+	for _, note := range []string{" no new claims to deallocate", " preemption: ", ". not found"} {
 		message, _, _ = strings.Cut(message, note)
 	}
 	reasons := slices.DeleteFunc(nodeCountPattern.Split(strings.TrimRight(message, "., "), -1),

@@ -33,7 +33,7 @@ func (c container) readyFinding() *finding {
 	}
 	switch exit := c.recentExit(); {
 	case exit == nil:
-	case c.status.RestartCount == 1:
+	case c.status.RestartCount == 1 && c.probeThatCausedExit(exit) == "":
 		f.message = "has restarted, so it must stay up longer than its previous run"
 	default:
 		f = c.restartFinding(exit)

@@ -44,16 +44,34 @@ func checkComposedReadiness(object map[string]any, result health.Status) health.
 	if generation, _ := intField(metadata, "generation"); result.State != health.Healthy || generation <= 1 {
 		return result
 	}
-	synced := findCondition(object, "Synced")
+	synced, readyAt := findCondition(object, "Synced"), timeField(findCondition(object, "Ready"), "lastTransitionTime")
+	// Before Crossplane 2.0, conditions have no generation, and an update leaves their times unchanged.
+	changedAt := specChangeTime(metadata)
+	if !hasGeneration(synced) && !changedAt.IsZero() && readyAt.After(changedAt) {
+		return result
+	}
 	if syncedAt := timeField(synced, "lastTransitionTime"); hasGeneration(synced) && !syncedAt.IsZero() {
 		// Times have whole seconds, so those of one reconciliation can differ by a second.
-		becameReady := timeField(findCondition(object, "Ready"), "lastTransitionTime").Sub(syncedAt) > time.Second
+		becameReady := readyAt.Sub(syncedAt) > time.Second
 		if becameReady || syncedAt.Sub(timeField(metadata, "creationTimestamp")) <= crossplaneCreationPeriod {
 			return result
 		}
 	}
 	return progressing("health is unknown: Ready may describe the previous spec, because Crossplane keeps it true " +
 		"if an update fails; " + addRuleAdvice(object))
+}
+
+// specChangeTime returns when a client other than Crossplane last wrote to the spec, or the zero time.
+func specChangeTime(metadata map[string]any) (last time.Time) {
+	entries, _ := metadata["managedFields"].([]any)
+	for _, item := range entries {
+		entry, _ := item.(map[string]any)
+		if at := timeField(entry, "time"); mapField(entry, "fieldsV1")["f:spec"] != nil && at.After(last) &&
+			!strings.Contains(stringField(entry, "manager"), "crossplane") {
+			last = at
+		}
+	}
+	return last
 }
 
 // checkManagedUpdate fails a managed resource that exists but cannot be updated. Errors are normal during creation, and

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file runs the HealthCheck action: it waits until one member is healthy.
@@ -60,6 +61,8 @@ type objectStatus struct {
 	failsAt time.Time
 	// healthyAt is when the containers will have stayed up for long enough. It is zero if there is another problem.
 	healthyAt time.Time
+	// namesProbe is true if the problem names a failed probe.
+	namesProbe bool
 }
 
 // failsBefore reports whether fail-after expires for the object before t. A zero t means never.
@@ -241,7 +244,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		t.Ref = step.Ref
 	}
 	get := newGet(t.Ref)
-	get.Diagnose = t.Ref.IsWorkload()
+	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsNativeKind()
 	if afterVersion != "" && wait > 0 {
 		// Round up, so that the agent does not respond just before a fail-after limit expires.
 		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
@@ -308,6 +311,9 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	if status.TimeUntilFailure > 0 {
 		o.failsAt = time.Now().Add(status.TimeUntilFailure)
 	}
+	o.namesProbe = slices.ContainsFunc(a.outcome.GetCauses(), func(cause *linkv1.Cause) bool {
+		return cause.GetType() == linkv1.Cause_TYPE_PROBE_FAILURE
+	})
 	if status.TimeUntilHealthy > 0 {
 		o.healthyAt = time.Now().Add(status.TimeUntilHealthy)
 	}

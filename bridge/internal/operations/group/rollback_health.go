@@ -47,7 +47,7 @@ func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Cha
 // its status may still describe the pods of the rollout's version.
 func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
 	get, policy := newGet(c.Ref), r.groups.HealthPolicy.For(r.result.Name)
-	get.Diagnose = c.Ref.IsWorkload()
+	get.Diagnose, get.ManagedFields = c.Ref.IsWorkload(), !c.Ref.IsNativeKind()
 	live, result := r.groups.getObject(ctx, r.result.Name, get)
 	switch {
 	case !result.ok():

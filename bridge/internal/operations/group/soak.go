@@ -172,7 +172,7 @@ func (c *healthChecker) assessSoakStatus(ctx context.Context, key string, o obje
 	case o.live == nil:
 		return unknownHealth(o.problem)
 	}
-	pods, r := c.readPods(ctx, key, o.live)
+	pods, r := c.readPods(ctx, key, o)
 	if r.Code != rollout.Success {
 		return r
 	}

@@ -27,7 +27,7 @@ func (c *healthChecker) checkRestarts(ctx context.Context, key string, o objectS
 		c.updateSoak(key, func(s *soakedObject) { s.Restarts = map[string]int64{} })
 		return rollout.Result{Code: rollout.Success}
 	}
-	_, r := c.readPods(ctx, key, o.live)
+	_, r := c.readPods(ctx, key, o)
 	return r
 }
 
@@ -39,7 +39,7 @@ func (c *healthChecker) checkSoakedPods(ctx context.Context, key string, o objec
 	if !force && time.Since(t.Soak.podsListedAt) < podListInterval {
 		return rollout.Result{Code: rollout.Success}
 	}
-	pods, r := c.readPods(ctx, key, o.live)
+	pods, r := c.readPods(ctx, key, o)
 	if r.Code != rollout.Success {
 		return r
 	}
@@ -59,12 +59,12 @@ func (c *healthChecker) checkSoakedPods(ctx context.Context, key string, o objec
 
 // readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
 // the previous call.
-func (c *healthChecker) readPods(ctx context.Context, key string, live plan.Object) ([]plan.Object, rollout.Result) {
+func (c *healthChecker) readPods(ctx context.Context, key string, o objectStatus) ([]plan.Object, rollout.Result) {
 	t, success := c.detail.Objects[key], rollout.Result{Code: rollout.Success}
-	if t.RanToCompletion || !t.Ref.IsWorkload() && !hasPodTemplate(live) {
+	if t.RanToCompletion || !t.Ref.IsWorkload() && !hasPodTemplate(o.live) {
 		return nil, success
 	}
-	pods, a := c.listPods(ctx, live)
+	pods, a := c.listPods(ctx, o.live)
 	if a.failedWith("Forbidden") || errors.Is(a.err, errOutputTooLong) {
 		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
 	}
@@ -76,10 +76,12 @@ func (c *healthChecker) readPods(ctx context.Context, key string, live plan.Obje
 		status := pod.NestedObject("status")
 		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
 			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
-			if t.Soak.Restarts != nil && count > t.Soak.Restarts[id] {
+			switch hasRestarted := t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
+			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
+				return nil, rollout.Result{Problem: o.problem}
+			case hasRestarted:
 				return nil, rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
-			}
-			if count > 0 {
+			case count > 0:
 				restarts[id] = count
 			}
 		}

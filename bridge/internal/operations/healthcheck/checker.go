@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -60,10 +61,11 @@ func (c *Checker) Check(ctx context.Context, account string, op *linkv1.Operatio
 }
 
 // WithDiagnosis returns a copy of a Get operation that also requests causes, and the log lines that the account's
-// policy allows.
+// policy allows. For a custom resource, it requests the managed fields, which have the time of the last change.
 func (c *Checker) WithDiagnosis(account string, op *linkv1.Operation) *linkv1.Operation {
 	op = proto.CloneOf(op)
 	op.GetGet().Diagnose, op.GetGet().LogLines = true, c.opts.Policy.For(account).MaxLogLines
+	op.GetGet().ManagedFields = !plan.Ref{Kind: op.GetGet().GetKind()}.IsNativeKind()
 	return op
 }
 

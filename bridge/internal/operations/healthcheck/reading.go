@@ -43,6 +43,12 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 		return r
 	}
 	r.Assessment, r.assessed = c.opts.Policy.For(account).Assess(object, outcome.GetCauses()), true
+	if metadata := object.NestedObject("metadata"); metadata["managedFields"] != nil {
+		delete(metadata, "managedFields") // Clouddriver expects the output of kubectl, which omits them.
+		if stripped, err := json.Marshal(object); err == nil {
+			r.Output = stripped
+		}
+	}
 	r.resourceVersion = object.NestedObject("metadata").StringField("resourceVersion")
 	r.orcaWouldPollAgain = r.State == health.Progressing && (r.OverridesClouddriver || !isFinalInClouddriver(object))
 	if r.TimeUntilFailure > 0 {

@@ -185,6 +185,24 @@
       conditions:
       - &syncedAtNoon {type: Synced, status: "True", observedGeneration: 2, lastTransitionTime: "2026-01-02T12:00:00Z"}
       - {type: Ready, status: "True", observedGeneration: 2, lastTransitionTime: "2026-01-02T12:04:00Z"}
+  - name: created before Crossplane 2.0
+    want: Healthy
+    metadata:
+      generation: 4
+      managedFields:
+      - {manager: kubectl-client-side-apply, time: "2026-01-02T12:00:00Z", fieldsV1: {"f:spec": {}}}
+      - {manager: crossplane, time: "2026-01-02T12:30:00Z", fieldsV1: {"f:spec": {}}}
+    status: &readyWithoutGeneration
+      conditions:
+      - {type: Synced, status: "True", lastTransitionTime: "2026-01-02T12:00:00Z"}
+      - {type: Ready, status: "True", lastTransitionTime: "2026-01-02T12:04:00Z"}
+  - name: changed after it was ready, before Crossplane 2.0
+    want: Progressing
+    reason: health is unknown
+    metadata:
+      generation: 5
+      managedFields: [{manager: kubectl-client-side-apply, time: "2026-01-02T13:00:00Z", fieldsV1: {"f:spec": {}}}]
+    status: *readyWithoutGeneration
   - name: updated while ready
     want: Progressing
     reason: health.rules
