@@ -126,7 +126,7 @@ const crashLog = "panic: no database"
 // diagnose returns the outcome of a successful Get, with the causes that it requests.
 func (c *fakeCluster) diagnose(get *linkv1.Get) *linkv1.Outcome {
 	outcome := doneOutcome()
-	if get.GetDiagnose() && !c.crashingSince.IsZero() {
+	if get.GetDiagnose() && !c.crashingSince.IsZero() && c.behavior == crashingImage {
 		outcome.Causes = []*linkv1.Cause{{Pod: get.GetName() + "-1", Message: "crash loop",
 			AgeMs: uint64(time.Since(c.crashingSince).Milliseconds())}}
 		if get.GetLogLines() > 0 {
