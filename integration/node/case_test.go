@@ -58,7 +58,7 @@ func (s *suite) newCase(t *testing.T, w workload, members []testenv.KubeCluster)
 	c := &testCase{suite: s, workload: w, t: t, ctx: must.Context(t, caseTimeout), members: slices.Clone(members),
 		id: "case-" + strings.ToLower(rand.Text()[:8]), image: members[0].Image}
 	if c.image == "" {
-		c.image = "simulated:" + w.Tag
+		c.image = "example.test/simulated:" + w.Tag
 	} else if w.Tag == "missing" {
 		c.image += "-missing"
 	}
