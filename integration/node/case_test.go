@@ -111,7 +111,8 @@ func (c *testCase) deleteLater(client dynamic.ResourceInterface) {
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		err := client.Delete(ctx, c.id, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		err := client.Delete(ctx, c.id,
+			metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 		if !apierrors.IsNotFound(err) {
 			must.NoError(c.t, err)
 		}

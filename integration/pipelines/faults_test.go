@@ -90,7 +90,9 @@ func prepareBadRollout(c *testCase) (stage object, laterWave map[int][]string) {
 }
 
 // awaitRollout waits until the rollout of a pipeline satisfies a condition.
-func awaitRollout(c *testCase, e *orca.Execution, what string, cond func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
+func awaitRollout(
+	c *testCase, e *orca.Execution, what string, cond func(*adminv1.Rollout) bool,
+) (found *adminv1.Rollout) {
 	c.t.Helper()
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
 		list, err := c.admin.ListRollouts(ctx,

@@ -16,7 +16,9 @@ import (
 
 // awaitHistory waits until the history has a finished change in each of the clusters for the execution ID that Deck
 // shows. It returns the operations and the receipts of the execution.
-func (c *testCase) awaitHistory(e *orca.Execution, clusters ...int) (operations []*adminv1.Operation, receipts []string) {
+func (c *testCase) awaitHistory(
+	e *orca.Execution, clusters ...int,
+) (operations []*adminv1.Operation, receipts []string) {
 	c.t.Helper()
 	must.Eventually(c.t, *caseTimeout, "the history has the changes of the execution", func() bool {
 		list, err := c.admin.ListOperations(c.ctx,
