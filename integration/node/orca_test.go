@@ -99,12 +99,18 @@ func newOrcaSuite(t *testing.T) *suite {
 		}})
 	s.createGroup(t, groupTarget, s.env.Clusters, workload{})
 	s.createGroup(t, rollbackGroup, s.env.Clusters, workload{RollsBack: 1})
-	ctx := must.Context(t, caseTimeout)
-	must.NoError(t, poll(ctx, "the groups in Clouddriver", func() (bool, error) {
-		accounts, err := s.env.REST().Accounts(ctx)
-		return slices.Contains(accounts, groupTarget) && slices.Contains(accounts, rollbackGroup), err
-	}))
+	s.awaitAccounts(t, groupTarget, rollbackGroup)
 	return s
+}
+
+func (s *suite) awaitAccounts(t *testing.T, names ...string) {
+	ctx := must.Context(t, caseTimeout)
+	for _, name := range names {
+		must.NoError(t, poll(ctx, name+" in Clouddriver", func() (bool, error) {
+			accounts, err := s.env.REST().Accounts(ctx)
+			return slices.Contains(accounts, name), err
+		}))
+	}
 }
 
 // deployWithOrca runs a pipeline with one Deploy (Manifest) or Run Job stage.
