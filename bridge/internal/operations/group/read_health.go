@@ -48,7 +48,7 @@ func (g *Groups) CheckHealth(ctx context.Context, account string, op *linkv1.Ope
 	case wait != nil && wait.hasFailed():
 		return wait.writeFailure(output)
 	}
-	status := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout)
+	status := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout, wait)
 	if wait != nil {
 		if status.health, err = wait.record(ctx, status.readings, status.health); err != nil {
 			return groupFailure(r, err), nil, nil
@@ -68,10 +68,15 @@ type mergedStatus struct {
 }
 
 // checkMembers reads an object with its causes from the members (see read_verified.go), and holds the read for up to
-// holdTimeout.
+// holdTimeout. wait may be nil.
 func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
-	holdTimeout time.Duration) mergedStatus {
-	found, failure, release := g.readRemainingMembers(ctx, time.Time{}, r, members, op, g.checker.WithDiagnosis,
+	holdTimeout time.Duration, wait *stageWait) mergedStatus {
+	adapt := func(member string, op *linkv1.Operation) *linkv1.Operation {
+		op = g.checker.WithDiagnosis(member, op)
+		wait.setNamespace(member, op.GetGet())
+		return op
+	}
+	found, failure, release := g.readRemainingMembers(ctx, time.Time{}, r, members, op, adapt,
 		g.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {

@@ -30,6 +30,9 @@ import (
 // stageWaitTTL is how long after its success a rollout can still be stopped by its stage.
 const stageWaitTTL = time.Hour
 
+// stagePollTTL is how long after Orca's last poll the status of a rollout still reports that its stage is waiting.
+const stagePollTTL = 30 * time.Second
+
 // stageWait is one poll of Orca's wait for the manifests of a rollout.
 type stageWait struct {
 	*journalRecord
@@ -77,6 +80,25 @@ func splitExecutionHeader(header string) (stage string, task int) {
 
 // isAwaitedByStage reports whether the rollout had succeeded, but its stage then found an object that is not healthy.
 func (r *journalRecord) isAwaitedByStage() bool { return len(r.summary.AwaitedObjects) > 0 }
+
+// findObject returns a member's copy of the awaited object. A manifest without a namespace goes to the default
+// namespace of each member, but Orca knows only the namespace of one member.
+func (w *stageWait) findObject(member string) (trackedObject, bool) {
+	if t, tracked := w.detail.Members[member].findObject(w.ref.Key()); tracked {
+		return t, true
+	}
+	return w.detail.Members[member].findObject(plan.Ref{Kind: w.ref.Kind, Name: w.ref.Name}.Key())
+}
+
+// setNamespace directs a read of the awaited object to a member's copy. w may be nil.
+func (w *stageWait) setNamespace(member string, get *linkv1.Get) {
+	if w == nil {
+		return
+	}
+	if t, tracked := w.findObject(member); tracked {
+		get.Namespace = t.Ref.Namespace
+	}
+}
 
 func (w *stageWait) hasFailed() bool {
 	return w.row.State != string(rollout.Running) && !w.state.Outcome.Succeeded()
@@ -127,7 +149,7 @@ func (w *stageWait) record(ctx context.Context, readings []healthcheck.Reading,
 		return w.failedHealth(report), err
 	case w.isAwaitedByStage():
 		w.state.Outcome = rollout.Running
-		w.state.Reason = fmt.Sprintf("the stage is waiting for %s to be healthy again", w.summary.AwaitedObjects[0])
+		w.state.Reason = fmt.Sprintf("the stage is waiting for %s to be healthy", w.summary.AwaitedObjects[0])
 	default:
 		w.state.Outcome, w.state.Reason = w.state.SuccessfulOutcome(), ""
 	}
@@ -142,13 +164,13 @@ func (w *stageWait) record(ctx context.Context, readings []healthcheck.Reading,
 func (w *stageWait) assess(readings []healthcheck.Reading) (failures map[string]string, isPending bool) {
 	if len(readings) == 0 {
 		return nil, slices.ContainsFunc(w.changedMembers(), func(member string) bool {
-			t, tracked := w.detail.Members[member].findObject(w.ref.Key())
+			t, tracked := w.findObject(member)
 			return tracked && !t.RanToCompletion
 		})
 	}
 	failures, restarted := map[string]string{}, map[string]string{}
 	for _, r := range readings {
-		t, _ := w.detail.Members[r.Account].findObject(w.ref.Key())
+		t, _ := w.findObject(r.Account)
 		hasRestarted := t.Soak.Restarts != nil && r.Outcome.GetRestartCount() > t.Soak.restartCount()
 		if t.FingerprintAfter == nil || r.State == health.Healthy && !hasRestarted {
 			continue

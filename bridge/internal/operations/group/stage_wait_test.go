@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -117,5 +118,43 @@ func TestStageWait_KeepsReleaseOfSuccessfulStage(t *testing.T) {
 		w.kubectl("shop-01", applyWeb(crashingImage))
 		w.pollAs(t, waitTask, "deployment web")
 		expectText(t, w.newestRollout(t).State, "complete")
+	})
+}
+
+func TestStageWait_ReportsMissingPolls(t *testing.T) {
+	runAfterRollout(t, "stage timeout", func(t *testing.T, w *fixture) {
+		w.setBehavior("shop-01", crashingImage)
+		w.pollAs(t, waitTask, "deployment web")
+		expectText(t, w.newestRollout(t).Reason, "the stage is waiting")
+		time.Sleep(2 * time.Minute)
+		expectText(t, w.newestRollout(t).Reason, "Orca stopped waiting", "fairlead group abort shops")
+	})
+}
+
+func TestStageWait_ReadsDefaultNamespaceOfEachMember(t *testing.T) {
+	runWithFixture(t, "canary has another namespace", func(t *testing.T, w *fixture) {
+		// The default namespace is "n" in shop-00, and "other" in the other members.
+		w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, _ error) {
+			namespace := map[bool]string{true: "n", false: "other"}[member == "shop-00"]
+			if get := op.GetGet(); get.GetNamespace() == namespace {
+				op = command{args: "-o json get deployment web"}.op()
+			}
+			w.withLock(func() { outcome, output = w.clusters[member].run(op) })
+			if strings.Contains(output, `"Deployment"`) {
+				o := fromJSON(output)
+				o.NestedObject("metadata")["namespace"] = namespace
+				output = toJSON(o)
+			}
+			return outcome, output, nil
+		}
+		manifest := strings.Replace(applyWeb("1").stdin, `,"namespace":"n"`, "", 1)
+		w.mustRollOut(t, deploy(applyCommand(manifest)).inPipeline("pipeline:stage:3"))
+		w.setBehavior("shop-01", crashingImage)
+		ctx := call.WithCaller(t.Context(), call.Caller{Execution: waitTask})
+		_, health, err := w.groups().CheckHealth(ctx, "shops", inNamespace("-o json get deployment web").op(),
+			5*time.Second, io.Discard)
+		must.NoError(t, err)
+		expectText(t, health.GetReason(), "shop-01")
+		expectText(t, w.newestRollout(t).State, "running")
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/shell"
 )
 
 // RolloutStatus describes a rollout for the admin API. It contains no cluster messages that could quote a Secret.
@@ -141,6 +142,10 @@ func (r *journalRecord) statusReason() string {
 	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL && !r.isAwaitedByStage():
 		return fmt.Sprintf("no progress from bridge %s, its Clouddriver or Fiat for %s", r.row.Bridge,
 			r.row.HeartbeatAge.Round(time.Second))
+	case r.isUnfinished() && r.isAwaitedByStage() && r.row.HeartbeatAge > stagePollTTL:
+		return fmt.Sprintf("Orca stopped waiting %s ago while %s was not healthy, as after a stage timeout; "+
+			`to stop the rollout now, run "fairlead group abort %s"`, r.row.HeartbeatAge.Round(time.Second),
+			r.summary.AwaitedObjects[0], shell.Quote(r.row.Group))
 	case r.isUnfinished():
 		return r.state.Reason
 	}

@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -164,6 +165,7 @@ func (h *heldRead) readNext(ctx context.Context, last *Reading, readAt time.Time
 		}
 	}
 	op := c.WithDiagnosis(last.Account, h.op)
+	op.GetGet().Namespace = cmp.Or(last.namespace, op.GetGet().GetNamespace())
 	if wait := time.Until(readAt); canWatch && wait > 0 {
 		// Round up, so that the agent does not respond just before readAt.
 		op.GetGet().WaitAfterVersion, op.GetGet().WaitMs = last.resourceVersion, uint32(wait.Milliseconds()+1)

@@ -23,6 +23,8 @@ type Reading struct {
 	// orcaWouldPollAgain is true if Orca would poll again after this reading.
 	orcaWouldPollAgain bool
 	resourceVersion    string
+	// namespace is the namespace of the object, which can differ between the members of a group.
+	namespace string
 	// failsAt is when fail-after expires for a current cause. It is zero if there is no such cause.
 	failsAt time.Time
 	// healthyAt is when the ready containers will have stayed up long enough. It is zero if there is no such wait.
@@ -50,6 +52,7 @@ func (c *Checker) Assess(account string, outcome *linkv1.Outcome, output []byte)
 		}
 	}
 	r.resourceVersion = object.NestedObject("metadata").StringField("resourceVersion")
+	r.namespace = object.Ref().Namespace
 	r.orcaWouldPollAgain = r.State == health.Progressing && (r.OverridesClouddriver || !isFinalInClouddriver(object))
 	if r.TimeUntilFailure > 0 {
 		r.failsAt = time.Now().Add(r.TimeUntilFailure)
