@@ -31,9 +31,11 @@ type execution struct {
 	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
 	// in this map. If the map is nil, an undo rolls back all members.
 	undoableChanges map[string][]trackedObject
-	// isUnproven is true for the key of each workload whose last rollout did not succeed.
-	isUnproven map[string]bool
-	takenOver  atomic.Bool
+	// unprovenMembers has, for the key of each workload, the members in which its last rollout did not succeed.
+	unprovenMembers map[string]map[string]bool
+	// newTemplates is the set of pod templates that the preflight found to be new. mu guards it.
+	newTemplates map[podTemplate]bool
+	takenOver    atomic.Bool
 	// anyMemberDisconnected is true if a member failed because its agent is disconnected.
 	anyMemberDisconnected atomic.Bool
 	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.

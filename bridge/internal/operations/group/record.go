@@ -88,8 +88,8 @@ type memberDetail struct {
 	Objects map[string]trackedObject `json:"objects,omitempty"`
 	// WasHealthy is true once the member has passed a health check. Restarts count from then on.
 	WasHealthy bool `json:"wasHealthy,omitempty"`
-	// runningWorkloads has the keys of the workloads that have pods after the change. Only the preflight sets it.
-	runningWorkloads []string
+	// runningTemplates has the pod templates that have pods after the change. Only the preflight sets it.
+	runningTemplates []podTemplate
 	// firstCheckAt is when this bridge began to check the member's health. It is not stored, because bridges do not
 	// share a clock.
 	firstCheckAt time.Time

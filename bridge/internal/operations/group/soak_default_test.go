@@ -42,6 +42,9 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 		w.crashAfter(50*time.Second, "shop-01")
 		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "rollout stopped in wave 2")
 		w.expect(t, webKey, "1 1 -", imageField)
+		if w.newestRollout(t).Waves[0].SoakLeft == 0 {
+			t.Error("the soak of the failed canary is reported as completed")
+		}
 	})
 	runWithDefaults(t, "canary has no replicas", func(t *testing.T, w *fixture) {
 		s := deploy()
@@ -61,6 +64,63 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 			w.setBehavior("shop-00", "")
 			w.crashAfter(50*time.Second, "shop-00")
 			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+		}
+	})
+}
+
+func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
+	runWithDefaults(t, "only a later member changes", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"))
+		for _, image := range []string{"2", "3"} {
+			s := deploy()
+			s.planFor = func(member string) ([]command, error) {
+				if member == "shop-01" {
+					return []command{applyWeb(image)}, nil
+				}
+				return []command{applyWeb("1")}, nil
+			}
+			w.setBehavior("shop-01", "")
+			w.crashAfter(30*time.Second, "shop-01")
+			expectText(t, w.rollOut(t, s), "shop-01: failed during the soak")
+		}
+	})
+	runWithDefaults(t, "canary already has the template", func(t *testing.T, w *fixture) {
+		w.kubectl("shop-00", applyWeb("1"))
+		w.crashAfter(30*time.Second, "shop-00")
+		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: failed during the soak")
+	})
+	runWithDefaults(t, "rerun after a scale", func(t *testing.T, w *fixture) {
+		w.specs[0].Accounts = []string{"shop-00"}
+		for range 2 {
+			w.crashAfter(50*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+			w.setBehavior("shop-00", "")
+			w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
+		}
+	})
+	runWithDefaults(t, "rerun after a tolerated failure", func(t *testing.T, w *fixture) {
+		w.specs[0].MaximumFailures = 1
+		for range 2 {
+			w.setBehavior("shop-00", "")
+			w.crashAfter(50*time.Second, "shop-00")
+			w.mustRollOut(t, deploy(applyWeb("1")))
+			expectText(t, w.newestRollout(t).State, "partial")
+		}
+	})
+	runWithDefaults(t, "scale from zero", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"), inNamespace("scale deployment/web --replicas=0"))
+		w.crashAfter(30*time.Second, "shop-00")
+		expectText(t, w.rollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4"))),
+			"shop-00: failed during the soak")
+	})
+	runWithDefaults(t, "same manifest after a rejection", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.setConnected("shop-01", false)
+		expectText(t, w.rollOut(t, deploy(applyWeb("2"))), "nothing was changed")
+		w.setConnected("shop-01", true)
+		s := deploy(applyWeb("1"))
+		if w.mustRollOut(t, s); strings.Contains(s.log(), "soaking") {
+			t.Errorf("got a soak, with the log:\n%s", s.log())
 		}
 	})
 }

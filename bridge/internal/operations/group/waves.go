@@ -74,7 +74,7 @@ func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *r
 	assignment, err := assignWaves(e.spec, membersOf(e.spec, all))
 	planner := wavePlanner{spec: e.spec, assignment: assignment, isUndo: e.isUndo(),
 		runsNewRevision: func(member string) bool {
-			return slices.ContainsFunc(e.memberDetail(member).runningWorkloads, e.isNewRevision)
+			return slices.ContainsFunc(e.memberDetail(member).runningTemplates, e.isNewTemplate)
 		}}
 	if planner.isUndo { // Rolling back an undo would reinstall the version that it removes.
 		e.detail.AutoRollback = false

@@ -79,6 +79,9 @@ func (m *Machine) completeSoak(wave *Wave) bool {
 	if m.countInFlight(Soaking) > 0 {
 		return false
 	}
+	if m.state.CountMembers(Soaking) == 0 { // All members have failed. Keep the time left, which the status shows.
+		return true
+	}
 	for i := range m.state.Members {
 		if m.state.Members[i].Phase == Soaking {
 			m.setPhase(i, Healthy, Problem{})

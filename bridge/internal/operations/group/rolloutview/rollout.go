@@ -77,7 +77,8 @@ func DescribeSoak(r *adminv1.Rollout, wave *adminv1.Rollout_Wave) string {
 		return rollout.DescribeSoakLeft(Milliseconds(wave.GetSoakLeftMs()), soak)
 	case wave.GetSoakLeftMs() == 0:
 		return soak.String() + ", completed"
-	case r.GetState() == string(rollout.Running):
+	case r.GetState() == string(rollout.Running) && slices.ContainsFunc(wave.GetMembers(),
+		func(m *adminv1.Rollout_Member) bool { return m.GetState() != string(rollout.Failed) }):
 		return soak.String() + ", not started"
 	}
 	return soak.String() + ", not completed"
