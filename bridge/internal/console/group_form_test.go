@@ -46,7 +46,8 @@ func createGroupAfterPreview(f *fixture, b *browser) {
 	b.open("/console/set-group")
 	b.fillIn("name", "shops", "accounts", "shop-eu-*, shp-us-1")
 	b.clickAndLoad("#show-preview")
-	b.expectVisible(".preview", "3 accounts in 2 waves", "Wave 1 1 account shop-eu-1", `"shp-us-1" matches no account`)
+	b.expectVisible(".preview", "3 accounts in 2 waves", "Wave 1 1 account, soak 1m shop-eu-1",
+		`"shp-us-1" matches no account`)
 	b.inspect("group-create")
 
 	// A definition that was not previewed is not saved.
