@@ -152,3 +152,21 @@ func TestSoak_FollowsPodsOfCustomResource(t *testing.T) {
 		})
 	}
 }
+
+// The agent counts restarts only in the current ReplicaSet, but the evicted pods of older ones can remain for days.
+func TestSoak_IgnoresRestartsOfTerminatedPods(t *testing.T) {
+	runWithDefaults(t, "evicted pod", func(t *testing.T, w *fixture) {
+		w.putPod("web-abc", 1)
+		w.clusters["shop-00"].objects["pod/n/web-abc-x"].NestedObject("status")["phase"] = "Failed"
+		w.editCanaryReads(func(plan.Object, time.Duration) {})
+		read := w.intercept
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			outcome, output, err := read(member, op)
+			if outcome != nil {
+				outcome.RestartCount = new(uint64(0))
+			}
+			return outcome, output, err
+		}
+		w.mustRollOut(t, deployWebWithSelector())
+	})
+}

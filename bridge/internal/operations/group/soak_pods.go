@@ -74,9 +74,11 @@ func (c *healthChecker) readPods(ctx context.Context, key string, o objectStatus
 	restarts := map[string]int64{}
 	for _, pod := range pods {
 		status := pod.NestedObject("status")
+		// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
+		isActive := status.StringField("phase") != "Failed" && status.StringField("phase") != "Succeeded"
 		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
 			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
-			switch hasRestarted := t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
+			switch hasRestarted := isActive && t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
 			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
 				return nil, rollout.Result{Problem: o.problem}
 			case hasRestarted:
