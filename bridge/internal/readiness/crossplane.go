@@ -63,9 +63,7 @@ func checkComposedReadiness(object map[string]any, result health.Status) health.
 
 // specChangeTime returns when a client other than Crossplane last wrote to the spec, or the zero time.
 func specChangeTime(metadata map[string]any) (last time.Time) {
-	entries, _ := metadata["managedFields"].([]any)
-	for _, item := range entries {
-		entry, _ := item.(map[string]any)
+	for _, entry := range listField(metadata, "managedFields") {
 		if at := timeField(entry, "time"); mapField(entry, "fieldsV1")["f:spec"] != nil && at.After(last) &&
 			!strings.Contains(stringField(entry, "manager"), "crossplane") {
 			last = at

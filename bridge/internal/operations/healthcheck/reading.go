@@ -73,9 +73,7 @@ func lacksReadinessProbe(object plan.Object) bool {
 		return false
 	}
 	for _, field := range []string{"containers", "initContainers"} {
-		containers, _ := spec[field].([]any)
-		for _, item := range containers {
-			container, _ := item.(map[string]any)
+		for _, container := range spec.ListField(field) {
 			if container["readinessProbe"] == nil && (field == "containers" || container["restartPolicy"] == "Always") {
 				return true
 			}
