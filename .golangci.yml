@@ -87,12 +87,12 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$
-            - github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec$
+            - github.com/fairlead/fairlead/bridge/internal/group/groupspec$
             # Pure packages with the states and the wording that the CLI also uses.
-            - github.com/fairlead/fairlead/bridge/internal/operations/group/diff$
-            - github.com/fairlead/fairlead/bridge/internal/operations/group/rollback$
-            - github.com/fairlead/fairlead/bridge/internal/operations/group/rollout$
-            - github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview$
+            - github.com/fairlead/fairlead/bridge/internal/group/diff$
+            - github.com/fairlead/fairlead/bridge/internal/group/rollback$
+            - github.com/fairlead/fairlead/bridge/internal/group/rollout$
+            - github.com/fairlead/fairlead/bridge/internal/group/rolloutview$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the console reads and changes state only through the admin API"}
         operations:
@@ -119,8 +119,8 @@ linters:
           files:
             - "**/bridge/internal/store/*.go"
             - "**/bridge/internal/operations/call/**"
-            - "**/bridge/internal/operations/group/groupspec/**"
-            - "**/bridge/internal/operations/group/rollout/**"
+            - "**/bridge/internal/group/groupspec/**"
+            - "**/bridge/internal/group/rollout/**"
             - "!$test"
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "this package is a leaf"}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/config"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/link"
 )

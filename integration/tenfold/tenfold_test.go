@@ -48,7 +48,7 @@ var testedElsewhere = map[string]string{
 	"OperationTimeout":       "bridge/internal/plugin TestOperationTimeout_IsCapped",
 	"TokenBytes":             "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
 	"FormBytes":              "bridge/internal/console TestForm_RejectsOversizedBody",
-	"GroupOutputBytes":       "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",
+	"GroupOutputBytes":       "bridge/internal/group TestGroups_LimitAndReleaseBufferedOutput",
 	"SecretBytes":            "agent/internal/secrets TestVault_RejectsOversizedSecret",
 	"AccountNameBytes":       "bridge/internal/accounts TestCheckName_LimitsLength",
 	"SessionRate":            "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",

@@ -14,10 +14,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/groupcmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/operationscmd"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 )
 
 // Group is a Clouddriver account that deploys to several member accounts.

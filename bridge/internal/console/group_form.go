@@ -15,7 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/humantime"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"

@@ -10,9 +10,9 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 

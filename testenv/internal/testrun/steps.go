@@ -29,7 +29,7 @@ func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./prot
 func racesInGate(pkg string) bool {
 	return slices.Contains([]string{
 		"./bridge/internal/api/admin", "./bridge/internal/accounts/fiat", "./bridge/internal/session/agentmetrics",
-		"./bridge/internal/operations/group",
+		"./bridge/internal/group",
 		"./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy",
 		"./proto/certfile", "./proto/compress", "./proto/logs",
 	}, pkg)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/group"
 )
 
 // RegistryWithGroups lists accounts as Spinnaker sees them: the registry's accounts plus the groups.

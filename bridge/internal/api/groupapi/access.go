@@ -7,8 +7,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 )
 
 // Authorize returns nil if the caller may manage the named group, and a Connect error otherwise. An operator may

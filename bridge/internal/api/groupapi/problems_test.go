@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 )
 
 func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
+	"github.com/fairlead/fairlead/bridge/internal/group"
 )
 
 // withVisibility returns a context in which package group hides what the caller of the admin API cannot see.

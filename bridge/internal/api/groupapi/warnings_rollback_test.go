@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/operations/group"
-	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 )
 
 func TestRollbackFix_NamesNextStep(t *testing.T) {

@@ -1,0 +1,66 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+)
+
+// AbortResult describes the rollouts that an abort stops.
+type AbortResult struct {
+	IDs []string
+	// Effects has the effect for each ID, except for a rollout whose record could not be read.
+	Effects map[string]rollout.AbortEffect
+}
+
+// Abort requests a stop of a group's running rollouts and rollbacks, or only of those of the rollout with the given ID.
+func (g *Groups) Abort(ctx context.Context, group, id, actor string) (AbortResult, error) {
+	if g.findSpec(group) == nil {
+		return AbortResult{}, fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := g.Journal.RunningRollouts(ctx, group)
+	if err != nil {
+		return AbortResult{}, err
+	}
+	result := AbortResult{Effects: map[string]rollout.AbortEffect{}}
+	for _, row := range rows {
+		rolloutID, report := row.ID, decodeRollback(row)
+		if report != nil {
+			rolloutID = report.RolloutID
+		}
+		if id != "" && rolloutID != id {
+			continue
+		}
+		if err := g.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
+			return result, err
+		}
+		if result.IDs = append(result.IDs, rolloutID); report != nil {
+			result.Effects[rolloutID] = rollout.RollbackStopped
+		}
+	}
+	// Read the records last, so that a slow read delays no stop. The group's current setting would be wrong, because a
+	// rollout keeps the setting that it started with.
+	for _, id := range result.IDs {
+		if result.Effects[id] != "" {
+			continue
+		}
+		record, err := g.findRecord(ctx, id)
+		if record != nil && record.isAwaitedByStage() { // No bridge runs the rollout, so none would see the request.
+			err = g.endAbandonedRollout(ctx, record)
+		}
+		switch {
+		case err != nil:
+			g.Log.Warn("cannot read an aborted rollout", "group", group, "rollout", id, "error", err.Error())
+		case record == nil:
+		case record.detail.AutoRollback:
+			result.Effects[id] = rollout.RollbackFollows
+		default:
+			result.Effects[id] = rollout.ChangesKept
+		}
+	}
+	return result, nil
+}

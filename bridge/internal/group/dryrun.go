@@ -1,0 +1,262 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file runs the DryRun action: it validates the plan of one member without changing the member.
+
+// dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
+// objects and the member's diff.
+func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
+	detail := e.memberDetail(member)
+	changes := &memberDiff{groups: e.groups, member: member, objects: map[string]*objectDiff{}}
+	result := e.dryRunPlan(ctx, member, detail, changes)
+	if result.Code == rollout.Success {
+		e.recordNewRevisions(member, detail, changes)
+	}
+	e.recordClaims(member, detail)
+	if result.Code == rollout.Success {
+		result = e.checkPreviousState(ctx, member)
+	}
+	e.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
+	return result
+}
+
+func (e *execution) dryRunPlan(ctx context.Context, member string, detail *memberDetail,
+	changes *memberDiff) rollout.Result {
+	p := e.plans[member]
+	if p.planningFailed() {
+		return e.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
+	}
+	detail.PlanDigest = p.Digest
+	for i, step := range p.Steps {
+		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
+			if r, ok := e.recordBaseline(ctx, member, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
+				return r
+			}
+		}
+		a := e.dryRunStep(ctx, member, step)
+		if !a.ok() {
+			a = e.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
+		}
+		if !a.ok() {
+			return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
+				a.isDisconnected())
+		}
+		e.recordDeletions(step, a.outcome.GetEffects())
+		var expected plan.Object
+		if step.Manifest != nil {
+			expected, _ = a.decodeObject() // A dry run whose failure was ignored has no output.
+		}
+		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
+			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(a.decoder.Fingerprint(expected))
+			detail.Objects[step.Ref.Key()] = t
+		}
+		changes.addStep(ctx, step, expected, a)
+	}
+	return rollout.Result{Code: rollout.Success}
+}
+
+// skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
+func (e *execution) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
+	switch {
+	case disconnected && e.spec.SkipAbsent:
+		r.Code = rollout.Skip
+	case disconnected:
+		e.anyMemberDisconnected.Store(true)
+	}
+	return r
+}
+
+// needsBaseline reports whether the rollout needs the baseline of a step's object, which is its fingerprint before the
+// change. A baseline costs two reads for each member, so it is recorded only for the steps that use it.
+func needsBaseline(step plan.Step) bool {
+	if step.IsTrafficPatch || step.Op.GetDelete() != nil && !step.IsRecreate {
+		return false
+	}
+	isDefinition := step.Manifest != nil && step.Ref.HasKind("customResourceDefinition")
+	return step.Ref.IsController() || step.IsRecreate || step.Manifest.IsVersioned() || isDefinition ||
+		step.Manifest == nil && !step.IsIdempotent()
+}
+
+func (e *execution) recordBaseline(ctx context.Context, member string, step plan.Step,
+	detail *memberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
+	// Keep the read out of the history, which has the dry run of the same object.
+	live, a := e.groups.getObjectWithRetry(call.WithRepeatedRead(ctx), e.agentDeadline, member, step.Ref)
+	if !a.ok() {
+		return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
+			a.isDisconnected()), false
+	}
+	changes.setLive(step.Ref, live)
+	if hasVersionCollision(step, live) {
+		return e.stepFailure(member, step, versionCollisionProblem(step)), false
+	}
+	fingerprint := a.decoder.Fingerprint(live)
+	t, inherited, err := e.inheritFromPreviousAttempt(member, step, fingerprint)
+	if err != nil {
+		return e.stepFailure(member, step, problemf("%s", err)), false
+	}
+	if detail.AppliedByEarlierAttempt = inherited; !inherited {
+		t = trackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
+		if live != nil {
+			t.Ref = live.Ref()
+		}
+	}
+	detail.Objects[step.Ref.Key()] = t
+	return rollout.Result{Code: rollout.Success}, true
+}
+
+// inheritFromPreviousAttempt checks whether the rollout that is being retried has already applied step to the member.
+// If so, and if the object has not changed since, it returns that rollout's record of the object. It returns an error
+// if it cannot determine whether the step was applied.
+func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
+	found bool, err error) {
+	if e.previousAttempt == nil {
+		return trackedObject{}, false, nil
+	}
+	i := slices.IndexFunc(e.previousAttempt.state.Members, func(m rollout.Member) bool { return m.Name == member })
+	detail := e.previousAttempt.detail.Members[member]
+	t, tracked := detail.findObject(step.Ref.Key())
+	// Treat detail.AppliedByEarlierAttempt as changed too. It means that an even earlier attempt changed the member,
+	// and the previous attempt may have stopped before it reached that member.
+	if i < 0 || !tracked || !e.previousAttempt.state.Members[i].Changed && !detail.AppliedByEarlierAttempt {
+		return trackedObject{}, false, nil
+	}
+	restart := step.Op.GetRolloutRestart() != nil
+	switch {
+	case restart && e.previousAttempt.state.Members[i].Phase == rollout.Failed:
+		return trackedObject{}, false, nil // Restart again, because a second restart may make the member healthy.
+	case t.FingerprintAfter != nil:
+		return t, t.FingerprintAfter.FullHash == live.FullHash, nil
+	case t.FingerprintBefore != nil && t.FingerprintBefore.FullHash == live.FullHash:
+		return trackedObject{}, false, nil
+	case restart:
+		t.FingerprintAfter = &live
+		return t, true, nil
+	}
+	return trackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
+		"member accounts directly", e.previousAttempt.row.ID, step.Ref)
+}
+
+// hasVersionCollision reports whether a step would overwrite an existing version with different content.
+func hasVersionCollision(step plan.Step, live plan.Object) bool {
+	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
+}
+
+func versionCollisionProblem(step plan.Step) rollout.Problem {
+	return problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
+}
+
+func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Step) memberResult {
+	a := e.dryRunOp(ctx, member, step.Op)
+	switch {
+	case step.Op.GetReplace() != nil && a.failedWith("NotFound"):
+		return e.dryRunOp(ctx, member, plan.AsCreate(step.Op))
+	case step.IsRecreate && step.Manifest != nil && !a.ok() && !a.isDisconnected():
+		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
+		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
+		// the name only after validation and admission.
+		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
+			return inconclusiveResult(member)
+		}
+	}
+	return a
+}
+
+// inconclusiveResult returns a success for a step whose dry run failed without predicting a failure of the real change.
+func inconclusiveResult(member string) memberResult {
+	a := successResult(member)
+	a.inconclusive = true
+	return a
+}
+
+func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	return retryWhileDisconnected(ctx, e.agentDeadline, func() memberResult {
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+		return e.groups.runOnMember(ctx, member, plan.AsDryRun(op), false)
+	})
+}
+
+// ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
+// change.
+func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
+	a memberResult) memberResult {
+	step, message := p.Steps[i], a.errorMessage(nil)
+	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
+		return a
+	}
+	// Ignore two failures: the API server rejects every dry run that reaches an admission webhook with side effects,
+	// and the pod of a traffic patch may have terminated.
+	if strings.Contains(message, "does not support dry run") || step.IsTrafficPatch && a.isNotFound() {
+		return inconclusiveResult(a.member)
+	}
+	if definition, found := p.FindCRDStep(i); found {
+		t := detail.Objects[definition.Ref.Key()]
+		if t.FingerprintBefore == nil || t.ExpectedFingerprint == nil ||
+			t.FingerprintBefore.FullHash != t.ExpectedFingerprint.FullHash {
+			// The failure is not meaningful, because the plan first creates or updates the object's CRD.
+			return inconclusiveResult(a.member)
+		}
+	}
+	dependency, found := p.MissingDependency(i, message)
+	switch {
+	case !found:
+		return a
+	case dependency.Ref.HasKind("namespace") && step.Manifest != nil:
+		return e.validateInDefaultNamespace(ctx, a.member, step)
+	}
+	return inconclusiveResult(a.member)
+}
+
+// validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
+// namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
+func (e *execution) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
+	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.NestedObject("metadata"))
+	if metadata == nil {
+		return inconclusiveResult(member)
+	}
+	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
+	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
+	if err != nil {
+		return memberResult{member: member, err: err}
+	}
+	op.GetCreate().Namespace = ""
+	a := e.dryRunOp(ctx, member, op)
+	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.errorMessage(nil), "denied") {
+		return a
+	}
+	return inconclusiveResult(member)
+}
+
+// recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes
+// the names from effects, the objects that the dry run reported as deleted. A delete by label selector names no objects
+// itself.
+func (e *execution) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
+	if step.Op.GetDelete() == nil || step.IsRecreate {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	refs := []plan.Ref{step.Ref}
+	for _, effect := range effects {
+		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
+	}
+	for _, ref := range refs {
+		if ref.Name != "" {
+			e.detail.DeletedObjects[ref.Key()] = true
+			plan.AddClaim(e.detail.ClaimedObjects, ref.Key(), "")
+		}
+	}
+}

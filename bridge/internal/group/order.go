@@ -1,0 +1,115 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file orders rollouts that change the same object in the same member. No lock is needed. Each rollout first
+// commits its claims (the objects that it changes) and then reads the claims of other rollouts, so at least one of two
+// conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop of the
+// older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
+
+// checkConcurrentRollouts looks for conflicts between this rollout, which must be in the journal, and other rollouts.
+// It returns either the reason why this rollout must stop, or the ID of an older rollout to wait for.
+func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
+	err error) {
+	var members []string
+	for _, m := range state.Members {
+		if m.Wave > 0 {
+			members = append(members, m.Name)
+		}
+	}
+	claims := e.claimedObjects()
+	rows, err := e.groups.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
+	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
+	if err != nil || ownIndex < 0 { // A rollout that changes no named object is not in rows, and cannot conflict.
+		return "", "", err
+	}
+	for _, row := range rows {
+		if row.ID == e.id {
+			continue
+		}
+		changed, conflicts := e.groups.findConflict(ctx, row, members, claims)
+		e.recordConflictingMembers(changed)
+		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, e.id)) > 0
+		switch {
+		case !conflicts:
+		case e.isSync && row.State != stateInterrupted:
+			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
+		case newer && row.Verb != syncVerb && row.Verb != store.RollbackVerb: // These two never supersede a rollout.
+			return supersededReason(row), "", nil
+		default:
+			active, err := e.stopOlderRollout(ctx, row)
+			if err != nil {
+				return "", "", err
+			}
+			if active {
+				blockedBy = row.ID
+			}
+		}
+	}
+	return "", blockedBy, nil
+}
+
+// findConflict reports whether another rollout conflicts with this rollout in any of its members. If so, it also
+// returns the members that the other rollout may have changed so far. A rollout that cannot be read counts as a
+// conflict.
+func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []string,
+	claims map[string]string) (changed []string, conflicts bool) {
+	other, err := g.decodeRecord(ctx, row)
+	if err != nil {
+		return members, true
+	}
+	if !plan.ClaimsConflict(claims, other.detail.ClaimedObjects) {
+		return nil, false
+	}
+	for _, m := range other.state.Members {
+		if m.Wave > 0 && slices.Contains(members, m.Name) {
+			if conflicts = true; m.Changed {
+				changed = append(changed, m.Name)
+			}
+		}
+	}
+	return changed, conflicts
+}
+
+func (e *execution) recordConflictingMembers(members []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.detail.ConflictingMembers == nil {
+		e.detail.ConflictingMembers = map[string]bool{}
+	}
+	for _, member := range members {
+		e.detail.ConflictingMembers[member] = true
+	}
+}
+
+// stopOlderRollout requests a stop of an older rollout, and reports whether that rollout may still change members.
+func (e *execution) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
+	if row.State != string(rollout.Running) && row.State != stateInterrupted {
+		return false, nil
+	}
+	if row.StopReason == "" {
+		// Request the stop, and report that the rollout may still change members. The heartbeat age in row was read
+		// before this request, so it does not prove that the rollout has stopped.
+		return true, e.groups.Journal.StopRollout(ctx, row.ID, supersededReason(e.journalRow))
+	}
+	return row.State != stateInterrupted && row.HeartbeatAge < rollout.OwnerHeartbeatTimeout, nil
+}
+
+func supersededReason(row store.Rollout) string {
+	reason := fmt.Sprintf("superseded by the newer rollout %s (%s %s", row.ID, row.Verb, row.Target)
+	if row.User != "" {
+		reason += " by " + row.User
+	}
+	return reason + ")"
+}

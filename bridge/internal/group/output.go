@@ -1,0 +1,134 @@
+package group
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/redact"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// maxOutputBytes limits the output that a rollout keeps. On some databases, more would not fit in one SQL statement.
+const maxOutputBytes = 8 << 20
+
+// planOutputs holds one member's responses to the steps of its plan. They are returned to the caller as the responses
+// of the whole group.
+type planOutputs struct {
+	member     string
+	steps      []stepOutput
+	totalBytes int
+}
+
+type stepOutput struct {
+	outcome *linkv1.Outcome
+	output  []byte
+	// outputDropped is true if the output was too long to keep.
+	outputDropped  bool
+	mayTouchSecret bool
+}
+
+func (o *planOutputs) add(step plan.Step, a memberResult) {
+	s := stepOutput{outcome: a.outcome, output: a.output, mayTouchSecret: step.MayTouchSecret}
+	if s.outputDropped = a.truncated || o.totalBytes+len(a.output) > maxOutputBytes; s.outputDropped {
+		s.output = nil
+	}
+	o.totalBytes += len(s.output)
+	o.steps = append(o.steps, s)
+}
+
+// storedOutput is the JSON in the journal's "printed" column. Outcome, Output and Dropped describe the first step, and
+// More holds the remaining steps. Member names the member that produced the output. Release 0.2.0 stored only Outcome
+// and Output.
+type storedOutput struct {
+	Outcome, Output []byte
+	Dropped         bool           `json:",omitempty"`
+	Member          string         `json:",omitempty"`
+	More            []storedOutput `json:",omitempty"`
+}
+
+// encryptOutputs encodes and encrypts outputs for the journal. It omits the cluster's messages about steps that may
+// involve a Secret.
+func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
+	if o == nil || len(o.steps) == 0 {
+		return nil, nil
+	}
+	var all []storedOutput
+	for _, step := range o.steps {
+		outcome := proto.CloneOf(step.outcome)
+		if step.mayTouchSecret {
+			if outcome.Notes = nil; len(outcome.GetWarnings()) > 0 {
+				outcome.Warnings = []string{redact.WarningMessage}
+			}
+		}
+		content, err := proto.Marshal(outcome)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, storedOutput{Outcome: content, Output: step.output, Dropped: step.outputDropped})
+	}
+	first := all[0]
+	first.Member, first.More = o.member, all[1:]
+	return g.encryptJSON(id, first)
+}
+
+// decryptOutputs returns the outputs stored in a journal row, or nil if no member has applied the change yet.
+func (g *Groups) decryptOutputs(row store.Rollout) (o *planOutputs, err error) {
+	if len(row.EncryptedOutput) == 0 {
+		return o, nil
+	}
+	var first storedOutput
+	if err := g.decryptJSON(row.ID, row.EncryptedOutput, &first); err != nil {
+		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
+	}
+	o = &planOutputs{member: first.Member}
+	for _, stored := range append([]storedOutput{first}, first.More...) {
+		step := stepOutput{outcome: &linkv1.Outcome{}, output: stored.Output, outputDropped: stored.Dropped}
+		if err := proto.Unmarshal(stored.Outcome, step.outcome); err != nil {
+			return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
+		}
+		o.steps = append(o.steps, step)
+	}
+	return o, nil
+}
+
+// forCommand returns the outcome and output of one command of a plan, as kubectl would print them. o may be nil. If an
+// output is missing, the manifest is used instead of the live object.
+func (o *planOutputs) forCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
+	outcome, op := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, p.Commands[command]
+	var printed [][]byte
+	for i, step := range p.Steps {
+		if step.CommandIndex != command {
+			continue
+		}
+		output := plan.Manifests(step.Op)
+		if o != nil && i < len(o.steps) {
+			s := o.steps[i]
+			outcome.Warnings = append(outcome.Warnings, s.outcome.GetWarnings()...)
+			outcome.Notes = append(outcome.Notes, s.outcome.GetNotes()...)
+			outcome.Effects = append(outcome.Effects, s.outcome.GetEffects()...)
+			if !s.outputDropped {
+				output = s.output
+			}
+		}
+		printed = append(printed, output)
+	}
+	switch {
+	case len(printed) == 0:
+		return failedOutcome("no objects passed to " + operations.Verb(op)), nil
+	case len(printed) > 1 && op.GetApply() != nil:
+		items := make([]json.RawMessage, len(printed))
+		for i := range printed {
+			items[i] = printed[i]
+		}
+		if list, err := encodeList(items); err == nil {
+			return outcome, list
+		}
+	}
+	return outcome, bytes.Join(printed, nil)
+}

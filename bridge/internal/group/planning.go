@@ -1,0 +1,130 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/limits"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
+
+// PlanningRead implements plugin.GroupRunner. It runs a read that Clouddriver makes while the plugin computes the plan
+// for a member. The read normally goes to that member. The lists that a deploy reads are an exception: Clouddriver
+// chooses version numbers from them, so they are merged from all members.
+func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
+	ctx = call.WithGroup(ctx, group)
+	r, members, err := g.resolveGroup(group)
+	if err == nil && r == nil {
+		err = fmt.Errorf("group %q: %w", group, ErrNoGroup)
+	}
+	if err != nil {
+		return nil, call.ReadScopeMember, err
+	}
+	verb, member := verbOf(planning.GetOperation()), planning.GetMember()
+	deploys := verb == deployVerb || verb == runJobVerb
+	// Always merge a list of CustomResourceDefinitions, regardless of the operation. Clouddriver caches that list for
+	// the whole group.
+	isMerged := op.GetList() != nil && deploys || isCustomKindList(op)
+	// A running rollout plans single members again, and a member that has joined since must not fail those plans.
+	if !isMerged && slices.Contains(members, member) {
+		members = []string{member}
+	}
+	if err := authorizeRead(ctx, g.Accounts, actionPlan, op, members...); err != nil {
+		return groupFailure(r, err), call.ReadScopeMember, nil
+	}
+	if isMerged {
+		return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
+	}
+	if member == "" {
+		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
+	}
+	if member == group && deploys {
+		return g.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
+	}
+	if !slices.Contains(members, member) {
+		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", member, group)
+	}
+	a := retryWhileDisconnected(ctx, g.agentDeadline(r), func() memberResult {
+		return g.readWithSharedBuffer(ctx, member, op)
+	})
+	if deploys && a.failedWith("NotFound") {
+		a = g.getLatestVersion(ctx, op, a)
+	}
+	if a.err == nil && a.truncated {
+		a.err = errOutputTooLong
+	}
+	if a.ok() {
+		_, _ = output.Write(a.output) // A write error means that the caller has disconnected.
+	}
+	return a.outcome, call.ReadScopeMember, a.err
+}
+
+// readForNewMember runs a planning read for an imaginary member that has no workloads yet. With the use-source-capacity
+// strategy, Clouddriver overwrites the replicas in the plan of every member that has the workload. Only the plan of
+// this member keeps the manifest's own replicas, which may be a placeholder, for the desired state. The plan never
+// runs.
+func (g *Groups) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	output io.Writer) *linkv1.Outcome {
+	get := op.GetGet()
+	if ref := (plan.Ref{Kind: get.GetKind(), Name: get.GetName()}); ref.IsController() {
+		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+			Cause: linkv1.Failure_CAUSE_SERVER, Code: http.StatusNotFound, Reason: "NotFound",
+			Message: ref.String() + " not found",
+		}}}
+	}
+	return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output)
+}
+
+// readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all
+// concurrent group reads share and which is larger than the limit of runOnMember.
+func (g *Groups) readWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	a := g.runOnMemberWithBuffer(ctx, member, op, false, &limitedBuffer{sharedByteCount: &g.bufferedBytes,
+		maxBytes: limits.GroupOutputBytes})
+	g.bufferedBytes.Add(-int64(len(a.output)))
+	return a
+}
+
+// getLatestVersion returns the member's own latest version of a versioned workload, after a read of another version
+// failed with NotFound. To preserve a workload's replica count, Clouddriver reads the latest version in the whole
+// group. A member that lacks that version must still keep its own replica count.
+func (g *Groups) getLatestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
+	get := op.GetGet()
+	match := versionedNamePattern.FindStringSubmatch(get.GetName())
+	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
+		return notFound
+	}
+	a := g.readWithSharedBuffer(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
+		Operation: &linkv1.Operation_List{
+			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
+		}})
+	if !a.ok() || a.truncated {
+		return a
+	}
+	var list struct{ Items []json.RawMessage }
+	if a.err = json.Unmarshal(a.output, &list); a.err != nil {
+		return a
+	}
+	latest := -1
+	for _, item := range list.Items {
+		o, _ := plan.Decode(item) // An item that is not an object has no version.
+		if name, version, versioned := o.Version(); versioned && name == match[1] && version > latest {
+			latest, a.output = version, item
+		}
+	}
+	if latest < 0 {
+		return notFound
+	}
+	return a
+}

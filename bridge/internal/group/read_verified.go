@@ -1,0 +1,154 @@
+package group
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file finds the members that a poll of Orca or Deck does not have to read.
+//
+// A member is verified if the group's last rollout of the object found it healthy, its agent is connected, and its
+// cached copy still has that rollout's fingerprint and is healthy. The cache can therefore only confirm the result of a
+// live read. It never makes a member healthy by itself. Every other member is read live, and so is one verified member.
+
+const (
+	// verifiedRolloutTTL is how long after the end of a rollout a pipeline may rely on its health checks. Reads outside
+	// a pipeline only display a status, so they have no such limit.
+	verifiedRolloutTTL = time.Minute
+	// verificationTimeout limits the database queries of one read. After that time, every member is read live.
+	verificationTimeout = 5 * time.Second
+)
+
+// Cache gives access to the members' cached objects.
+type Cache interface {
+	// IsCurrent reports whether an account has a connected agent that, as far as is known, keeps its rows of a type up
+	// to date.
+	IsCurrent(account string, t cats.Type) bool
+	// ReadRows calls found with the body of an object's row in each of the accounts that has such a row.
+	ReadRows(ctx context.Context, accounts []string, key cats.Key, found func(account string, body []byte)) error
+}
+
+// verifiedMembers returns the members in which an object is known to be healthy, in the order of members. It returns
+// none if the journal or the cache cannot be read.
+func (g *Groups) verifiedMembers(ctx context.Context, group string, members []string, ref plan.Ref) []string {
+	if g.Cache == nil || len(members) <= 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
+	defer cancel()
+	fingerprints, kind := g.healthyFingerprints(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
+	verified := slices.DeleteFunc(slices.Clone(members), func(member string) bool {
+		return fingerprints[member] == nil || !g.Cache.IsCurrent(member, kind)
+	})
+	// Built-in kinds other than workloads, such as ConfigMaps, have no health that could differ between members.
+	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
+		return verified
+	}
+	confirmed, decoder := map[string]bool{}, &plan.SharedDecoder{}
+	if err := g.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
+		func(member string, body []byte) {
+			row, _ := decoder.Decode(body) // An invalid row has no object.
+			confirmed[member] = g.isHealthyRow(member, row, fingerprints[member])
+		},
+	); err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(verified, func(member string) bool { return !confirmed[member] })
+}
+
+// healthyFingerprints returns an object's fingerprint in each member in which the group's last rollout of the object
+// found it healthy. It returns none unless that rollout has succeeded.
+func (g *Groups) healthyFingerprints(ctx context.Context, group string, ref plan.Ref) map[string]*plan.Fingerprint {
+	rows, err := g.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
+	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
+		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > verifiedRolloutTTL {
+		return nil
+	}
+	r, err := g.decodeRecord(ctx, rows[0])
+	if err != nil {
+		return nil
+	}
+	fingerprints := map[string]*plan.Fingerprint{}
+	for _, m := range r.state.Members {
+		if t, tracked := r.detail.Members[m.Name].findObject(ref.Key()); tracked && m.Phase == rollout.Healthy {
+			fingerprints[m.Name] = t.FingerprintAfter
+		}
+	}
+	return fingerprints
+}
+
+// isHealthyRow reports whether a member's cache row has a healthy object with the given fingerprint.
+func (g *Groups) isHealthyRow(member string, row plan.Object, want *plan.Fingerprint) bool {
+	object := row.NestedObject("attributes", "manifest")
+	if object == nil {
+		return false
+	}
+	got := object.ContentFingerprint()
+	return want.Matches(got) && want.Replicas == got.Replicas &&
+		g.HealthPolicy.For(member).Assess(object, nil).State == health.Healthy
+}
+
+// readVerifiedMember reads an object from the first verified member. If it is healthy there, readVerifiedMember returns
+// the response for all verified members. Otherwise, the cache is in doubt, and the caller must read every member.
+func (g *Groups) readVerifiedMember(ctx context.Context, group string, members []string,
+	op *linkv1.Operation) sharedResult {
+	get := op.GetGet()
+	verified := g.verifiedMembers(ctx, group, members,
+		plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()})
+	if len(verified) == 0 {
+		return sharedResult{}
+	}
+	a := g.runOnMember(ctx, verified[0], g.checker.WithDiagnosis(verified[0], op), false)
+	if !a.ok() || a.truncated {
+		return sharedResult{}
+	}
+	if r := g.checker.Assess(a.member, a.outcome, a.output); !r.IsAssessed() || r.State != health.Healthy {
+		return sharedResult{}
+	}
+	return sharedResult{result: a, members: verified}
+}
+
+// sharedResult is the successful response of one member that stands for several members. The zero value stands for
+// none.
+type sharedResult struct {
+	result  memberResult
+	members []string
+}
+
+// objectEventsPattern matches the field selector with which Clouddriver lists the events of one object.
+var objectEventsPattern = regexp.MustCompile(`^involvedObject\.name=([^,]+),involvedObject\.kind=([^,]+)$`)
+
+// membersForList returns the members on which to run a list. Deck polls an object together with its events. Those come
+// from the same members as the object's status: one verified member, and all members that are not verified.
+func (g *Groups) membersForList(ctx context.Context, group string, members []string, list *linkv1.List) []string {
+	match := objectEventsPattern.FindStringSubmatch(list.GetFieldSelector())
+	fromClouddriver := call.ResumptionOf(ctx).SendToken != nil
+	if !fromClouddriver || match == nil || len(list.GetKinds()) != 1 ||
+		plan.NormalizeKind(list.GetKinds()[0]) != "event" {
+		return members
+	}
+	verified := g.verifiedMembers(ctx, group, members,
+		plan.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
+	if len(verified) == 0 {
+		return members
+	}
+	return withoutNames(members, verified[1:])
+}
+
+// withoutNames returns the names that are not in omitted.
+func withoutNames(names, omitted []string) []string {
+	isOmitted := make(map[string]bool, len(omitted))
+	for _, name := range omitted {
+		isOmitted[name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isOmitted[name] })
+}

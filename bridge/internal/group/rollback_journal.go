@@ -1,0 +1,187 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+)
+
+// This file keeps a rollback's row in the journal up to date, and reads the rows of other rollbacks.
+
+// acquireRow makes this run the owner of the rollback's row. It returns errTakenOver if another run was faster.
+func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	if err := r.encodeRow(); err != nil {
+		return err
+	}
+	// Ignore whether the row was acquired. The save that follows verifies the ownership.
+	switch journal := r.groups.Journal; {
+	case r.existing == nil:
+		err = journal.CreateRollout(ctx, r.row, slices.Sorted(maps.Keys(r.detail.ClaimedObjects))...)
+	case r.existing.isUnfinished():
+		r.row.SaveSequence = r.existing.row.SaveSequence + 1 // Skip a save that the previous owner may have made since.
+		r.groups.Log.Warn("resuming a rollback that was interrupted", "group", r.row.Group, "rollout", r.RolloutID)
+		_, err = journal.TakeOverRollout(ctx, r.row.ID, r.existing.row.Owner, r.row.Owner, r.row.Bridge, r.row.State)
+	default:
+		_, err = r.groups.Rollbacks.ReopenRollback(ctx, r.row, r.existing.row.Owner)
+	}
+	if err != nil {
+		return err
+	}
+	r.isSaved = false
+	if _, err := r.save(ctx); err != nil {
+		return err
+	}
+	return r.groups.Rollbacks.ClearPendingRollback(ctx, r.RolloutID)
+}
+
+// keepLease saves the progress until done is closed, and calls stop if someone requests a stop. It returns an error if
+// the rollback must be suspended.
+func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc,
+	progress *rollbackProgress) error {
+	ticker := time.NewTicker(rollbackHeartbeatInterval)
+	defer ticker.Stop()
+	for savedAt := time.Now(); ; {
+		r.mu.Lock()
+		line := r.report.Summary()
+		r.mu.Unlock()
+		progress.report(line)
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+		switch stopReason, err := r.save(ctx); {
+		case errors.Is(err, errTakenOver) || err != nil && time.Since(savedAt) > rollout.JournalOutageTimeout:
+			return err
+		case err == nil:
+			if savedAt = time.Now(); stopReason != "" {
+				stop(errors.New(stopReason))
+			}
+		}
+	}
+}
+
+// save writes the report or a heartbeat to the journal. It renews the lease, or returns why the rollback must stop.
+func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	sentAt, owned := time.Now(), false
+	r.mu.Lock()
+	wasSaved := r.isSaved
+	r.isSaved = true
+	r.mu.Unlock()
+	if wasSaved {
+		owned, err = r.groups.Journal.HeartbeatRollout(ctx, r.row.ID, r.row.Owner)
+	} else if err = r.encodeRow(); err == nil {
+		r.row.SaveSequence++
+		owned, err = r.groups.Journal.SaveRollout(ctx, r.row)
+	}
+	if err == nil && !owned {
+		return "", errTakenOver
+	}
+	var signals store.RolloutSignals
+	if err == nil {
+		signals, err = r.groups.Journal.RolloutSignals(ctx, r.row.ID)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
+		r.leaseStartedAt = sentAt
+	}
+	return signals.StopReason, err
+}
+
+// encodeRow encodes the report into row. The row also gets the state of a rollout with one wave, from which other
+// rollouts learn which members the rollback changes.
+func (r *rollbackRun) encodeRow() (err error) {
+	r.mu.Lock()
+	report := r.report
+	report.Members = slices.Clone(report.Members)
+	r.mu.Unlock()
+	state := rollout.State{StartedWaveCount: 1, Outcome: rollout.Running}
+	switch report.State {
+	case rollback.Complete:
+		state.Outcome = rollout.Complete
+	case rollback.Incomplete:
+		state.Outcome = rollout.Stopped
+	}
+	for _, m := range report.Members {
+		if m.State != rollback.MemberNotRestored || len(m.Objects) > 0 {
+			state.Members = append(state.Members, rollout.Member{Name: m.Name, Wave: 1, Phase: rollout.Applied,
+				Changed: true})
+		}
+	}
+	summary := rolloutSummary{State: &state, Rollback: &report}
+	content, err := json.Marshal(summary)
+	for _, isOmitted := range []func(rollback.ObjectResult) bool{
+		func(o rollback.ObjectResult) bool { return o.IsDependent && o.State == rollback.Removed },
+		func(rollback.ObjectResult) bool { return true },
+	} {
+		if len(content) > maxReportBytes {
+			report.OmitObjects(isOmitted)
+			content, err = json.Marshal(summary)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	r.row.State, r.row.Plan = string(state.Outcome), string(content)
+	r.row.EncryptedDetail, err = r.groups.encryptJSON(r.row.ID, r.detail)
+	return err
+}
+
+// awaitLease waits until the journal allows a write. It returns an error if the rollback has been stopped.
+func (r *rollbackRun) awaitLease(ctx context.Context) error {
+	for ctx.Err() == nil {
+		r.mu.Lock()
+		hasLease := r.DryRun || time.Since(r.leaseStartedAt) <= rollout.LeaseTTL
+		r.mu.Unlock()
+		if hasLease {
+			return nil
+		}
+		_ = backoff.Sleep(ctx, rollout.TickInterval) // The loop checks ctx.
+	}
+	return ctx.Err()
+}
+
+// findRollbacks returns the rollbacks of the given rollouts, by the ID of the rollout.
+func (g *Groups) findRollbacks(ctx context.Context, rollouts []store.Rollout) (map[string]*rollback.Report, error) {
+	var ids []string
+	for _, row := range rollouts {
+		if row.StartedWaveCount > 0 && row.State != string(rollout.Running) {
+			ids = append(ids, rollbackID(row.ID))
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	rows, err := g.Rollbacks.RolloutsByID(ctx, ids)
+	reports := map[string]*rollback.Report{}
+	for _, row := range rows {
+		if report := decodeRollback(row); report != nil {
+			reports[report.RolloutID] = report
+		}
+	}
+	return reports, err
+}
+
+// decodeRollback returns the report in a row of the journal, or nil if the row is not a rollback.
+func decodeRollback(row store.Rollout) *rollback.Report {
+	var summary rolloutSummary
+	if row.Verb != store.RollbackVerb || json.Unmarshal([]byte(row.Plan), &summary) != nil {
+		return nil
+	}
+	return summary.Rollback
+}

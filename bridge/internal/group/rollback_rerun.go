@@ -1,0 +1,116 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file finds the members whose previous state is itself the change of a failed rollout, as when a failed stage is
+// run again. Such a member must not be reported as rolled back.
+
+// reportEarlierFailures changes the result of each restored member that has the change of an earlier failed rollout.
+func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
+	if r.target.state.Outcome.Succeeded() {
+		return nil
+	}
+	rows, rollbacks, err := r.findRolloutsSinceFailures(ctx)
+	if err != nil {
+		return err
+	}
+	// openKeys has the objects of each member for which no successful rollout has been found yet.
+	openKeys := map[string]map[string]string{}
+	for name := range r.report.RestoredMembers() {
+		openKeys[name] = maps.Clone(r.target.detail.ClaimedObjects)
+	}
+	for _, row := range rows {
+		if len(openKeys) == 0 {
+			break
+		}
+		earlier, err := r.groups.findRecord(ctx, row.ID)
+		if err != nil {
+			return err
+		}
+		if earlier == nil {
+			continue
+		}
+		restored := rollbacks[row.ID].RestoredMembers()
+		for _, m := range earlier.state.Members {
+			switch keys := openKeys[m.Name]; {
+			case keys == nil || !m.Changed || restored[m.Name]:
+			case !earlier.state.Outcome.Succeeded():
+				if r.mayHaveRestoredChangeOf(earlier, m.Name, keys) {
+					r.reportEarlierFailure(m.Name, row)
+					delete(openKeys, m.Name)
+				}
+			case !isScaleVerb(row.Verb) || isScaleVerb(r.target.row.Verb):
+				for key := range earlier.detail.ClaimedObjects {
+					delete(keys, key)
+				}
+				if len(keys) == 0 {
+					delete(openKeys, m.Name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findRolloutsSinceFailures returns the group's recent rollouts before the target, newest first, and their rollbacks.
+// The list ends with the oldest failed rollout that is not rolled back.
+func (r *rollbackRun) findRolloutsSinceFailures(ctx context.Context) ([]store.Rollout, map[string]*rollback.Report,
+	error) {
+	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
+	defer cancel()
+	rows, err := r.groups.Journal.RecentRollouts(ctx, r.row.Group, maxRollbackCandidates)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
+		return row.ID == r.RolloutID || row.StartedAt > r.target.row.StartedAt || row.StartedWaveCount == 0
+	})
+	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	for ; len(rows) > 0; rows = rows[:len(rows)-1] {
+		if oldest := rows[len(rows)-1]; !rollout.Outcome(oldest.State).Succeeded() &&
+			!rollbacks[oldest.ID].HasUndoneRollout() {
+			break
+		}
+	}
+	return rows, rollbacks, err
+}
+
+// mayHaveRestoredChangeOf reports whether one of the objects with the given keys may have had the change of an earlier
+// rollout when the target changed a member.
+func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journalRecord, member string, keys map[string]string) bool {
+	detail := earlier.detail.Members[member]
+	if detail != nil && detail.LeftUnchanged {
+		return false
+	}
+	for key := range keys {
+		theirs, isTracked := detail.findObject(key)
+		ours, _ := r.target.detail.Members[member].findObject(key)
+		_, isClaimed := earlier.detail.ClaimedObjects[key]
+		before, after, restored := theirs.FingerprintBefore, theirs.FingerprintAfter, ours.FingerprintBefore
+		switch {
+		case !isClaimed && !isTracked:
+		case before != nil && (after != nil && *before == *after || restored != nil && *before == *restored):
+		case after != nil && restored != nil && after.ContentHash != restored.ContentHash: // It was changed since.
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout) {
+	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
+	m := &r.report.Members[i]
+	m.State, m.HasEarlierFailure = rollback.MemberNotRestored, true
+	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
+		RollbackCommand(r.row.Group, earlier.ID))
+}

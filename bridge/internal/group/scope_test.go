@@ -1,0 +1,350 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/testing/protocmp"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// restrict adds the fields of restrictions to the definition of member i.
+func (w *fixture) restrict(i int, restrictions *linkv1.Account) {
+	proto.Merge(w.accounts[i].Declaration, restrictions)
+}
+
+func manifestJSON(apiVersion, kind, namespace string) string {
+	return fmt.Sprintf(`{"apiVersion":%q,"kind":%q,"metadata":{"name":"a","namespace":%q}}`,
+		apiVersion, kind, namespace)
+}
+
+func applyOperation(manifests string) *linkv1.Operation {
+	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(manifests)}}}
+}
+
+func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
+	list := strings.Fields
+	for name, c := range map[string]struct {
+		members []*linkv1.Account
+		want    *linkv1.Account
+	}{
+		"no restrictions": {[]*linkv1.Account{{}, {}}, &linkv1.Account{}},
+		"an empty list allows everything": {
+			[]*linkv1.Account{{}, {Namespaces: list("shop"), Kinds: list("job")}, {}},
+			&linkv1.Account{Namespaces: list("shop"), Kinds: list("job")},
+		},
+		"identical members": {
+			[]*linkv1.Account{
+				{Namespaces: list("shop"), OmitKinds: list("secret")},
+				{Namespaces: list("shop"), OmitKinds: list("secret")},
+			},
+			&linkv1.Account{Namespaces: list("shop"), OmitKinds: list("secret")},
+		},
+		"allow lists are intersected": {
+			[]*linkv1.Account{{Namespaces: list("shop web cart")}, {Namespaces: list("cart db shop")}},
+			&linkv1.Account{Namespaces: list("cart shop")},
+		},
+		"omit lists are merged": {
+			[]*linkv1.Account{
+				{OmitNamespaces: list("web db"), OmitKinds: list("Secret")},
+				{OmitNamespaces: list("db cart"), OmitKinds: list("secrets cm")},
+			},
+			&linkv1.Account{OmitNamespaces: list("cart db web"), OmitKinds: list("configMap secret")},
+		},
+		"an allow list and an omit list are never both set": {
+			[]*linkv1.Account{
+				{OmitNamespaces: list("db"), Kinds: list("secret job CronTab.example.com")},
+				{Namespaces: list("db shop"), OmitKinds: list("SECRET crontab")},
+			},
+			&linkv1.Account{Namespaces: list("shop"), Kinds: list("job")},
+		},
+		"kinds match by alias, case and API group": {
+			[]*linkv1.Account{
+				{Kinds: list("deploy CronTab.example.com Service.serving.knative.dev")},
+				{Kinds: list("Deployment.apps crontab.EXAMPLE.com service")},
+			},
+			&linkv1.Account{Kinds: list("CronTab.example.com deployment")},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(len(c.members))
+			for i, member := range c.members {
+				w.restrict(i, member)
+			}
+			c.want.Name = "shops"
+			group, _ := w.groups().Find(t.Context(), "shops")
+			if diff := cmp.Diff(c.want, group.Declaration, protocmp.Transform()); diff != "" {
+				t.Errorf("group definition (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestGroupDefinition_ListsOnlyAllowedNamespaces(t *testing.T) {
+	w := newFixture(2)
+	w.accounts[0].ClusterInfo = &linkv1.Facts{Namespaces: []string{"kube-system", "shop"}}
+	w.restrict(1, &linkv1.Account{OmitNamespaces: []string{"kube-system"}})
+	group, _ := w.groups().Find(t.Context(), "shops")
+	if got := group.ClusterInfo.GetNamespaces(); !slices.Equal(got, []string{"shop"}) {
+		t.Errorf("namespaces = %v, want [shop]", got)
+	}
+}
+
+func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
+	a, b := []string{"a"}, []string{"b"}
+	for _, c := range []struct {
+		first, second *linkv1.Account
+		noun          string
+	}{
+		{&linkv1.Account{Namespaces: a}, &linkv1.Account{Namespaces: b}, "namespace"},
+		{&linkv1.Account{Namespaces: a}, &linkv1.Account{OmitNamespaces: a}, "namespace"},
+		{&linkv1.Account{OmitNamespaces: a}, &linkv1.Account{Namespaces: a}, "namespace"},
+		{&linkv1.Account{Kinds: a}, &linkv1.Account{Kinds: b}, "kind"},
+		{&linkv1.Account{Kinds: a}, &linkv1.Account{OmitKinds: a}, "kind"},
+	} {
+		w := newFixture(3)
+		w.restrict(0, c.first)
+		w.restrict(1, c.second)
+		w.restrict(2, c.first) // A later allow list must not replace the empty intersection.
+		g := w.groups()
+		accounts, _ := g.List()
+		if _, found := g.Find(t.Context(), "shops"); found || len(accounts) != 3 {
+			t.Errorf("%v and %v: the group is not hidden", c.first, c.second)
+		}
+		want := fmt.Sprintf(`group "shops": account "shop-01" has no %s in common with the other members`, c.noun)
+		if got := strings.Join(g.Problems(), "\n"); !strings.Contains(got, want) {
+			t.Errorf("problems = %q, want %q", got, want)
+		}
+	}
+}
+
+func TestChange_EnforcesMemberRestrictions(t *testing.T) {
+	const (
+		badNamespace = `namespace "kube-system" is not allowed`
+		badKind      = `kind "secret" is not allowed`
+	)
+	allowed, system := manifestJSON("v1", "ConfigMap", "shop"), manifestJSON("v1", "ConfigMap", "kube-system")
+	secret := manifestJSON("v1", "Secret", "shop")
+	listOf := func(kind, item string) string {
+		return fmt.Sprintf(`{"apiVersion":"v1","kind":%q,"items":[%s]}`, kind, item)
+	}
+	const applyArgs = "apply -o json -f -"
+	cases := []struct{ name, args, stdin, want string }{
+		{"allowed", applyArgs, allowed, ""},
+		{"no namespace", applyArgs, manifestJSON("v1", "ConfigMap", ""), ""},
+		{"same kind name in another group", applyArgs, manifestJSON("example.com/v1", "Secret", "shop"), ""},
+		{"allowed list", applyArgs, listOf("List", allowed), ""},
+		{"allowed scale", "-n shop scale deployment/a --replicas=1", "", ""},
+		{"apply namespace", applyArgs, system, badNamespace},
+		{"apply kind", applyArgs, secret, badKind},
+		{"custom kind", applyArgs, manifestJSON("example.com/v1", "CronTab", "shop"), `"CronTab.example.com" is not`},
+		{"namespace flag", "-n kube-system " + applyArgs, manifestJSON("v1", "ConfigMap", ""), badNamespace},
+		{"second JSON document", applyArgs, allowed + system, badNamespace},
+		{"second YAML document", applyArgs, "kind: ConfigMap\n---\n---\nkind: Secret\n", badKind},
+		{"nested list", applyArgs, listOf("List", listOf("List", system)), badNamespace},
+		{"typed list", applyArgs, listOf("SecretList", `{"metadata":{"name":"a"}}`), badKind},
+		{"list item without an API version", applyArgs,
+			`{"apiVersion":"example.com/v1","kind":"List","items":[{"kind":"Secret"}]}`, badKind},
+		{"field names are case-sensitive", applyArgs,
+			`{"kind":"ConfigMap","metadata":{"namespace":"kube-system","Namespace":"shop"}}`, badNamespace},
+		{"invalid manifest", applyArgs, `{"kind":`, "a manifest is not a valid JSON or YAML object"},
+		{"manifest without a kind", applyArgs, `{"metadata":{"name":"a"}}`, "a manifest has no kind"},
+		{"create", "create -o json -f -", system, badNamespace},
+		{"replace", "replace -o json -f -", secret, badKind},
+		{"delete", "-n shop delete secret/a", "", badKind},
+		{"versioned kind", "-n shop delete secrets.v1. a", "", badKind},
+		{"delete by selector", "-n kube-system delete configMap -l a=b", "", badNamespace},
+		{"scale", "-n kube-system scale deployment/a --replicas=1", "", badNamespace},
+		{"patch", "-n shop patch secret a --type merge --patch {}", "", badKind},
+		{"undo", "-n kube-system rollout undo deployment/a --to-revision=1", "", badNamespace},
+		{"pause", "-n kube-system rollout pause deployment/a", "", badNamespace},
+		{"resume", "-n kube-system rollout resume deployment/a", "", badNamespace},
+		{"restart", "-n kube-system rollout restart deployment/a", "", badNamespace},
+	}
+	for style, restrictions := range map[string]*linkv1.Account{
+		"allow": {Namespaces: []string{"shop"}, Kinds: []string{"cm", "deployments", "secret.example.com"}},
+		"omit":  {OmitNamespaces: []string{"kube-system"}, OmitKinds: []string{"Secrets", "crontabs"}},
+	} {
+		for _, c := range cases {
+			runWithFixture(t, style+"/"+c.name, func(t *testing.T, w *fixture) {
+				op, mutation, err := kubectl.Parse(strings.Fields(c.args), []byte(c.stdin))
+				must.NoError(t, err)
+				w.kubectl("*", applyCommand(strings.Replace(workload("Deployment", "a", "1"), `"n"`, `"shop"`, 1)))
+				w.restrict(2, restrictions)
+				_, problem := w.run(t, op, mutation)
+				if c.want == "" {
+					if problem != "" || len(w.changed) != 3 {
+						t.Errorf("changed %v, want all members: %s", w.changed, problem)
+					}
+					return
+				}
+				// An invalid manifest is rejected before any member is considered.
+				invalid := strings.HasPrefix(c.want, "a manifest")
+				if strings.Contains(problem, "shop-02: ") == invalid || !strings.Contains(problem, c.want) {
+					t.Errorf("error = %q, want %q for shop-02", problem, c.want)
+				}
+				if len(w.dryRuns)+len(w.changed) > 0 {
+					t.Errorf("dry run on %v and change on %v, want neither", w.dryRuns, w.changed)
+				}
+			})
+		}
+	}
+}
+
+func TestChange_EnforcesRestrictionsOfSkippedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(3)
+		w.specs[0].SkipAbsent = true
+		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}})
+		w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if member == "shop-01" {
+				return nil, "", disconnectedError{}
+			}
+			return nil, "", nil
+		}
+		_, problem := w.run(t, applyConfigMapOp("a", "1"), true)
+		if len(w.changed) > 0 || !strings.Contains(problem, `shop-01: namespace "n" is not allowed`) {
+			t.Errorf("changed %v: %s", w.changed, problem)
+		}
+	})
+}
+
+func TestChange_RechecksMemberBeforeItsWave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for want, update := range map[string]func(*fixture){
+			`shop-02: namespace "n" is not allowed`: func(w *fixture) {
+				w.restrict(2, &linkv1.Account{OmitNamespaces: []string{"n"}})
+			},
+			"shop-02: cannot check": func(w *fixture) { w.accounts = w.accounts[:2] },
+		} {
+			w := newFixture(3)
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if member == "shop-00" && op.GetApply() != nil {
+					update(w)
+				}
+				return nil, "", nil
+			}
+			_, problem := w.run(t, applyConfigMapOp("a", "1"), true)
+			if slices.Contains(w.changed, "shop-02") || !strings.Contains(problem, want) {
+				t.Errorf("changed %v with error %q, want %q", w.changed, problem, want)
+			}
+		}
+	})
+}
+
+func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(30)
+		op := applyConfigMapOp("a", "1")
+		resume := w.crashDuring(t, op, "shop-02")
+		w.restrict(29, &linkv1.Account{OmitKinds: []string{"configMap"}})
+		w.addMember() // A new member is not part of the rollout.
+		_, problem := w.resumeCommand(t, op, resume)
+		if slices.Contains(w.changed, "shop-29") || slices.Contains(w.changed, "shop-30") ||
+			!strings.Contains(problem, `shop-29: kind "configMap" is not allowed`) {
+			t.Errorf("changed %v: %s", w.changed, problem)
+		}
+	})
+}
+
+func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFixture(1)
+		for _, manifest := range []string{
+			manifestJSON("v1", "ConfigMap", "kube-system"),
+			manifestJSON("v1", "ConfigMap", "shop"),
+			manifestJSON("v1", "Secret", "shop"),
+		} {
+			if _, problem := w.run(t, applyOperation(manifest), true); problem != "" {
+				t.Fatal(problem)
+			}
+		}
+		w.addMember()
+		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
+		want := []AccountSyncResult{{Account: "shop-01", OutOfSyncObjects: []OutOfSyncObject{
+			{Key: "configmap/kube-system/a",
+				Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
+			{Key: "configmap/shop/a", Missing: true},
+			{Key: "secret/shop/a", Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
+		}}}
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			text := strings.ToLower(op.String())
+			if member == "shop-01" && (strings.Contains(text, "kube-system") || strings.Contains(text, "secret")) {
+				t.Errorf("the member received a request that it does not allow: %s", op)
+			}
+			return nil, "", nil
+		}
+		for _, dryRun := range []bool{true, false} {
+			got, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, dryRun)
+			must.NoError(t, err)
+			if diff := cmp.Diff(want, got.Accounts); diff != "" {
+				t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)
+			}
+		}
+		if got := w.clusters["shop-01"].writes; !slices.Equal(got, []string{"create configmap/shop/a"}) {
+			t.Errorf("got the writes %v, want only the allowed ConfigMap", got)
+		}
+	})
+}
+
+func TestValidateScope_CoversEverySpellingOfKind(t *testing.T) {
+	const cronTabs = "crontab CRONTABS crontabs.example.com crontabs.v1.example.com CronTab.v1beta2.example.com " +
+		"crontabs.exam crontabs..example.com crontabs.v1. ct ct.example.com"
+	for _, c := range []struct{ kinds, omitKinds, rejected, allowed string }{
+		{"", "secret", "secrets.v1. Secret.v1. SECRETS secret. secrets..", "cm cm.v1. secrets.example.com ct"},
+		{"", "secrets.v1.", "secret", "configMap"},
+		{"", "deployment", "deployments.v1.apps deploy.v1.apps deploy.app deployments.a deployments.v1.", "rs"},
+		{"", "statefulSet cronJob ingress", "sts cj ing ing.networking ingresses.v1.networking.k8s.io", "job"},
+		{"", "sts quota ep", "statefulSet resourceQuota resourcequotas.v1. endpoints", "statefulsets.apps.kruise.io"},
+		{"", "PriorityClass csiDriver lease", "pc priorityclasses csidrivers leases.v1.coordination.k8s.io", "no"},
+		{"", "event", "ev events.events.k8s.io events.v1.events.k8s.io", "pod"},
+		{"", "CronTab.example.com", cronTabs, "sts Widget.example.com widgets.v1.example.com ct.example.org"},
+		{"", "crontabs.v1.example.com", cronTabs, "secret Widget.example.com"},
+		{"", "crontabs", cronTabs, "secret Widget.example.com"},
+		{"", "Service.apps.example.com", "services.apps ksvc", "service svc services.v1."},
+		{"", "Job.batch.example.com Quota.example.com", "jobs.batch.ex quota", "job jobs.batch resourceQuota"},
+		{"statefulSet service", "", "secrets.v1. ct services.apps sts.apps.kruise.io", "sts statefulsets.v1.apps svc"},
+	} {
+		w := newFixture(1)
+		w.restrict(0, &linkv1.Account{Kinds: strings.Fields(c.kinds), OmitKinds: strings.Fields(c.omitKinds)})
+		w.accounts[0].ClusterInfo = &linkv1.Facts{CustomResources: []*linkv1.CustomResource{
+			{KubernetesKind: "CronTab.example.com"}, {KubernetesKind: "Widget.example.com"},
+		}}
+		g := w.groups()
+		for kind := range strings.FieldsSeq(c.rejected + " " + c.allowed) {
+			for _, command := range []string{"delete %s a", "delete %s/a", "delete %s,%[1]s -l a=b",
+				"patch %s a --type merge --patch {}", "scale %s/a --replicas=1", "rollout restart %s/a"} {
+				command = fmt.Sprintf(command, kind)
+				op, _, err := kubectl.Parse(strings.Fields(command), nil)
+				must.NoError(t, err)
+				p, err := plan.New([]*linkv1.Operation{op}, "", nil)
+				must.NoError(t, err)
+				err = g.validateScope(t.Context(), "shop-00", p)
+				if (err == nil) != slices.Contains(strings.Fields(c.allowed), kind) {
+					t.Errorf("kinds %q, omitKinds %q: %s: got error %v", c.kinds, c.omitKinds, command, err)
+					break
+				}
+			}
+		}
+	}
+}
+
+// The scope check sees one kind for each step, so a command must not be able to name a second kind.
+func TestChange_CannotNameSeveralKinds(t *testing.T) {
+	for _, target := range []string{"cm,secret a", "cm,secret/a", "cm/a secret/a", "cm secret/a", "cm/a,secret/a"} {
+		for _, verb := range []string{"delete", "patch --patch {}", "scale --replicas=1", "rollout restart"} {
+			if op, _, err := kubectl.Parse(strings.Fields(verb+" "+target), nil); err == nil {
+				t.Errorf("%s %s is accepted as %v", verb, target, op)
+			}
+		}
+	}
+}

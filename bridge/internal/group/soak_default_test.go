@@ -1,0 +1,173 @@
+package group
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+)
+
+// runWithDefaults runs a subtest with a group that sets no keys. Its waves are shop-00, and then the other members.
+func runWithDefaults(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
+	t.Helper()
+	runWithFixture(t, name, func(t *testing.T, w *fixture) {
+		w.specs[0] = groupspec.Default()
+		w.specs[0].Name, w.specs[0].Accounts = "shops", []string{"shop-*"}
+		test(t, w)
+	})
+}
+
+func (w *fixture) crashAfter(delay time.Duration, member string) {
+	time.AfterFunc(delay, func() { w.setBehavior(member, crashingImage) })
+}
+
+func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
+	for name, change := range map[string]func(*groupspec.Spec){
+		"default waves":   func(*groupspec.Spec) {},
+		"group of one":    func(s *groupspec.Spec) { s.Accounts = []string{"shop-00"} },
+		"no waves":        func(s *groupspec.Spec) { s.Accounts, s.Waves = []string{"shop-00"}, nil },
+		"later wave only": func(s *groupspec.Spec) { s.Waves[1].Soak = time.Second },
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			change(&w.specs[0])
+			w.crashAfter(59*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: failed during the soak")
+			w.expect(t, webKey, "1 - -", imageField)
+		})
+	}
+	runWithDefaults(t, "canary fails within maximumFailures", func(t *testing.T, w *fixture) {
+		w.specs[0].MaximumFailures, w.specs[0].Waves = 1, []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}
+		w.crashAfter(20*time.Second, "shop-00")
+		w.crashAfter(50*time.Second, "shop-01")
+		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "rollout stopped in wave 2")
+		w.expect(t, webKey, "1 1 -", imageField)
+		if w.newestRollout(t).Waves[0].SoakLeft == 0 {
+			t.Error("the soak of the failed canary is reported as completed")
+		}
+	})
+	runWithDefaults(t, "canary has no replicas", func(t *testing.T, w *fixture) {
+		s := deploy()
+		s.planFor = func(member string) ([]command, error) {
+			c := applyWeb("1")
+			if member == "shop-00" {
+				c.stdin = strings.Replace(c.stdin, `"replicas":2`, `"replicas":0`, 1)
+			}
+			return []command{c}, nil
+		}
+		w.crashAfter(30*time.Second, "shop-01")
+		expectText(t, w.rollOut(t, s), "shop-01: failed during the soak")
+	})
+	runWithDefaults(t, "rerun between two crashes", func(t *testing.T, w *fixture) {
+		w.specs[0].Accounts = []string{"shop-00"}
+		for range 2 {
+			w.setBehavior("shop-00", "")
+			w.crashAfter(50*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+		}
+	})
+}
+
+func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
+	runWithDefaults(t, "only a later member changes", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"))
+		for _, image := range []string{"2", "3"} {
+			s := deploy()
+			s.planFor = func(member string) ([]command, error) {
+				if member == "shop-01" {
+					return []command{applyWeb(image)}, nil
+				}
+				return []command{applyWeb("1")}, nil
+			}
+			w.setBehavior("shop-01", "")
+			w.crashAfter(30*time.Second, "shop-01")
+			expectText(t, w.rollOut(t, s), "shop-01: failed during the soak")
+		}
+	})
+	runWithDefaults(t, "canary already has the template", func(t *testing.T, w *fixture) {
+		w.kubectl("shop-00", applyWeb("1"))
+		w.crashAfter(30*time.Second, "shop-00")
+		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: failed during the soak")
+	})
+	runWithDefaults(t, "rerun after a scale", func(t *testing.T, w *fixture) {
+		w.specs[0].Accounts = []string{"shop-00"}
+		for range 2 {
+			w.crashAfter(50*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+			w.setBehavior("shop-00", "")
+			w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
+		}
+	})
+	runWithDefaults(t, "rerun after a tolerated failure", func(t *testing.T, w *fixture) {
+		w.specs[0].MaximumFailures = 1
+		for range 2 {
+			w.setBehavior("shop-00", "")
+			w.crashAfter(50*time.Second, "shop-00")
+			w.mustRollOut(t, deploy(applyWeb("1")))
+			expectText(t, w.newestRollout(t).State, "partial")
+		}
+	})
+	runWithDefaults(t, "scale from zero", func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"), inNamespace("scale deployment/web --replicas=0"))
+		w.crashAfter(30*time.Second, "shop-00")
+		expectText(t, w.rollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4"))),
+			"shop-00: failed during the soak")
+	})
+	runWithDefaults(t, "same manifest after a rejection", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.setConnected("shop-01", false)
+		expectText(t, w.rollOut(t, deploy(applyWeb("2"))), "nothing was changed")
+		w.setConnected("shop-01", true)
+		s := deploy(applyWeb("1"))
+		if w.mustRollOut(t, s); strings.Contains(s.log(), "soaking") {
+			t.Errorf("got a soak, with the log:\n%s", s.log())
+		}
+	})
+}
+
+func TestDefaultSoak_AppliesOnlyToNewPodTemplates(t *testing.T) {
+	moreReplicas := applyCommand(strings.Replace(applyWeb("2").stdin, `"replicas":2`, `"replicas":3`, 1))
+	for name, c := range map[string]struct {
+		stage *stage
+		soaks bool
+	}{
+		"new image":      {deploy(applyWeb("3")), true},
+		"new workload":   {deploy(applyCommand(workload("ReplicaSet", "a", "1"))), true},
+		"recreate":       {deploy(recreate("Deployment", "web", "2")...), true},
+		"restart":        {newStage("RollingRestart", inNamespace("rollout restart deployment/web")), true},
+		"template patch": {newStage("Patch", appendArg()), true},
+		"same manifest":  {deploy(applyWeb("2"), applyCommand(configMap("a", "1"))), false},
+		"more replicas":  {deploy(moreReplicas), false},
+		"scale":          {newStage("Scale", inNamespace("scale deployment/web --replicas=4")), false},
+		"undo":           {newStage("UndoRollout", undoWeb()), false},
+		"delete":         {newStage("Delete", inNamespace("delete deployment/web")), false},
+		"Job":            {newStage("RunJob", applyCommand(workload("Job", "a", "1"))), false},
+		"label patch": {newStage("Patch",
+			inNamespace(`patch deployment web --type merge --patch {"metadata":{"labels":{"a":"b"}}}`)), false},
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyWeb("1"), applyWeb("2"))
+			start := time.Now()
+			w.mustRollOut(t, c.stage)
+			want := map[bool]time.Duration{true: time.Minute}[c.soaks]
+			if got := time.Since(start).Truncate(10 * time.Second); got != want {
+				t.Errorf("took %s, want %s, with the log:\n%s", got, want, c.stage.log())
+			}
+		})
+	}
+}
+
+func TestDefaultSoak_YieldsToSettings(t *testing.T) {
+	for name, change := range map[string]func(*groupspec.Spec){
+		"soak: 0s":   func(s *groupspec.Spec) { s.Waves[0].SkipSoak = true },
+		"soak: 5s":   func(s *groupspec.Spec) { s.Waves[0].Soak = 5 * time.Second },
+		"settle: 0s": func(s *groupspec.Spec) { s.Settle, s.LastWaveSettle = 0, 0 },
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			change(&w.specs[0])
+			ended := w.start(t, deploy(applyWeb("1")))
+			expectText(t, w.newestRollout(t).State, "complete")
+			expectText(t, <-ended, "")
+		})
+	}
+}

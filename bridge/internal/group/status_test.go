@@ -1,0 +1,20 @@
+package group
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// In the journal, a rollout that waits for Fiat looks like a rollout whose bridge or Clouddriver has stopped.
+func TestStatusReason_NamesFiatAsPossibleCauseOfStall(t *testing.T) {
+	for _, state := range []string{string(rollout.Running), stateInterrupted} {
+		r := journalRecord{row: store.Rollout{State: state, Bridge: "one", HeartbeatAge: time.Minute}}
+		if reason := r.statusReason(); !strings.Contains(reason, "Fiat") {
+			t.Errorf("%s: reason %q does not mention Fiat", state, reason)
+		}
+	}
+}
