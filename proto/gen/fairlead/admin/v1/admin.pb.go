@@ -78,7 +78,70 @@ func (x RotationProgress_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RotationProgress_State.Descriptor instead.
 func (RotationProgress_State) EnumDescriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53, 0}
+}
+
+// ErrorDetail is attached to NOT_FOUND errors, and to the errors for an invalid setting of a group.
+type ErrorDetail struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The reason code, such as "GroupNotFound" or "InvalidField".
+	ReasonCode string `protobuf:"bytes,1,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	// With "InvalidField": the path of the first invalid field, such as "waves[0].soak", and what is wrong with it.
+	Field         string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
+	Description   string `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ErrorDetail) Reset() {
+	*x = ErrorDetail{}
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ErrorDetail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ErrorDetail) ProtoMessage() {}
+
+func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
+func (*ErrorDetail) Descriptor() ([]byte, []int) {
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ErrorDetail) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *ErrorDetail) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *ErrorDetail) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
 }
 
 type GetStatusRequest struct {
@@ -89,7 +152,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -101,7 +164,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -114,7 +177,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
 type GetStatusResponse struct {
@@ -156,7 +219,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -168,7 +231,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -181,7 +244,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GetStatusResponse) GetVersion() string {
@@ -330,7 +393,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +405,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +418,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Bridge) GetName() string {
@@ -397,14 +460,16 @@ type Session struct {
 	Accounts      []string               `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	Capability    uint32                 `protobuf:"varint,8,opt,name=capability,proto3" json:"capability,omitempty"`
 	// Why the agent should be upgraded. Empty if no upgrade is needed.
-	Outdated      string `protobuf:"bytes,9,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	Outdated string `protobuf:"bytes,9,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	// As in Agent.
+	OutdatedCode  string `protobuf:"bytes,10,opt,name=outdated_code,json=outdatedCode,proto3" json:"outdated_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +481,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +494,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Session) GetSession() string {
@@ -495,6 +560,13 @@ func (x *Session) GetOutdated() string {
 	return ""
 }
 
+func (x *Session) GetOutdatedCode() string {
+	if x != nil {
+		return x.OutdatedCode
+	}
+	return ""
+}
+
 type ListAgentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// List only the agents that should be upgraded.
@@ -505,7 +577,7 @@ type ListAgentsRequest struct {
 
 func (x *ListAgentsRequest) Reset() {
 	*x = ListAgentsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +589,7 @@ func (x *ListAgentsRequest) String() string {
 func (*ListAgentsRequest) ProtoMessage() {}
 
 func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +602,7 @@ func (x *ListAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListAgentsRequest) GetOutdated() bool {
@@ -555,7 +627,7 @@ type ListAgentsResponse struct {
 
 func (x *ListAgentsResponse) Reset() {
 	*x = ListAgentsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +639,7 @@ func (x *ListAgentsResponse) String() string {
 func (*ListAgentsResponse) ProtoMessage() {}
 
 func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +652,7 @@ func (x *ListAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListAgentsResponse) GetAgents() []*Agent {
@@ -632,14 +704,16 @@ type Agent struct {
 	// Why the agent should be upgraded. Empty if no upgrade is needed.
 	Outdated string `protobuf:"bytes,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// The bridge rejected the agent. The since field is the time of the rejection.
-	Refused       bool `protobuf:"varint,9,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused bool `protobuf:"varint,9,opt,name=refused,proto3" json:"refused,omitempty"`
+	// The reason code of outdated: "Unsupported", "MissingFeatures" or "Outdated".
+	OutdatedCode  string `protobuf:"bytes,10,opt,name=outdated_code,json=outdatedCode,proto3" json:"outdated_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +725,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +738,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Agent) GetAgent() string {
@@ -730,6 +804,13 @@ func (x *Agent) GetRefused() bool {
 	return false
 }
 
+func (x *Agent) GetOutdatedCode() string {
+	if x != nil {
+		return x.OutdatedCode
+	}
+	return ""
+}
+
 type ListAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Include each account's findings (Account.findings).
@@ -743,7 +824,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +836,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +849,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListAccountsRequest) GetFindings() bool {
@@ -794,7 +875,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +887,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +900,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -875,14 +956,17 @@ type Account struct {
 	// The resources that the agent should cache but cannot list or watch.
 	ListFailures []*ListFailure `protobuf:"bytes,18,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
 	// The bridge runs in polling mode (GetStatusResponse.cache_mode), so kinds_live and kinds_pending are always empty.
-	Polling       bool `protobuf:"varint,19,opt,name=polling,proto3" json:"polling,omitempty"`
+	Polling bool `protobuf:"varint,19,opt,name=polling,proto3" json:"polling,omitempty"`
+	// The reason code of the problem, such as "Unauthorized". Programs should use reason codes, because messages can
+	// change. Later versions can add codes, and bridges of 0.3.0 and earlier send none.
+	ProblemCode   string `protobuf:"bytes,20,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +978,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +991,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Account) GetName() string {
@@ -1043,6 +1127,13 @@ func (x *Account) GetPolling() bool {
 	return false
 }
 
+func (x *Account) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
+	}
+	return ""
+}
+
 // ListFailure identifies resources whose cached rows may be out of date.
 type ListFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1051,14 +1142,20 @@ type ListFailure struct {
 	// Empty for every namespace.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// The cause and the fix.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The reason code, such as "Forbidden".
+	ReasonCode string `protobuf:"bytes,4,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	// The fix alone. If it is set, the reason field ends with "; " and this text.
+	Fix string `protobuf:"bytes,5,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The account's problem describes this failure too.
+	Summarized    bool `protobuf:"varint,6,opt,name=summarized,proto3" json:"summarized,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListFailure) Reset() {
 	*x = ListFailure{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1167,7 @@ func (x *ListFailure) String() string {
 func (*ListFailure) ProtoMessage() {}
 
 func (x *ListFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1180,7 @@ func (x *ListFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailure.ProtoReflect.Descriptor instead.
 func (*ListFailure) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListFailure) GetKind() string {
@@ -1107,6 +1204,27 @@ func (x *ListFailure) GetReason() string {
 	return ""
 }
 
+func (x *ListFailure) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *ListFailure) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *ListFailure) GetSummarized() bool {
+	if x != nil {
+		return x.Summarized
+	}
+	return false
+}
+
 type GetAccountRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1116,7 +1234,7 @@ type GetAccountRequest struct {
 
 func (x *GetAccountRequest) Reset() {
 	*x = GetAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1246,7 @@ func (x *GetAccountRequest) String() string {
 func (*GetAccountRequest) ProtoMessage() {}
 
 func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1259,7 @@ func (x *GetAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountRequest.ProtoReflect.Descriptor instead.
 func (*GetAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetAccountRequest) GetName() string {
@@ -1165,7 +1283,7 @@ type GetAccountResponse struct {
 
 func (x *GetAccountResponse) Reset() {
 	*x = GetAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1295,7 @@ func (x *GetAccountResponse) String() string {
 func (*GetAccountResponse) ProtoMessage() {}
 
 func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1308,7 @@ func (x *GetAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccountResponse.ProtoReflect.Descriptor instead.
 func (*GetAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetAccountResponse) GetAccount() *Account {
@@ -1222,16 +1340,18 @@ type Finding struct {
 	// "ok", "warning", "fault", or "skipped" if the check could not run.
 	Level string `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
 	// What is wrong and why, and how to fix it.
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	Fix           string                 `protobuf:"bytes,4,opt,name=fix,proto3" json:"fix,omitempty"`
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	Text  string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Fix   string                 `protobuf:"bytes,4,opt,name=fix,proto3" json:"fix,omitempty"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	// Why the check has this result, such as "Unreachable".
+	ReasonCode    string `protobuf:"bytes,6,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1363,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1376,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Finding) GetCheck() string {
@@ -1294,6 +1414,13 @@ func (x *Finding) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Finding) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
 type DiagnoseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1302,7 +1429,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1441,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1454,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 type DiagnoseResponse struct {
@@ -1348,7 +1475,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1487,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1500,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiagnoseResponse) GetFindings() []*Finding {
@@ -1434,7 +1561,7 @@ type DatabaseLocation struct {
 
 func (x *DatabaseLocation) Reset() {
 	*x = DatabaseLocation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1573,7 @@ func (x *DatabaseLocation) String() string {
 func (*DatabaseLocation) ProtoMessage() {}
 
 func (x *DatabaseLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1586,7 @@ func (x *DatabaseLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseLocation.ProtoReflect.Descriptor instead.
 func (*DatabaseLocation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DatabaseLocation) GetProduct() string {
@@ -1498,7 +1625,7 @@ type GetSupportRequest struct {
 
 func (x *GetSupportRequest) Reset() {
 	*x = GetSupportRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1637,7 @@ func (x *GetSupportRequest) String() string {
 func (*GetSupportRequest) ProtoMessage() {}
 
 func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1650,7 @@ func (x *GetSupportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportRequest.ProtoReflect.Descriptor instead.
 func (*GetSupportRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 type GetSupportResponse struct {
@@ -1535,7 +1662,7 @@ type GetSupportResponse struct {
 
 func (x *GetSupportResponse) Reset() {
 	*x = GetSupportResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1674,7 @@ func (x *GetSupportResponse) String() string {
 func (*GetSupportResponse) ProtoMessage() {}
 
 func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1687,7 @@ func (x *GetSupportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSupportResponse.ProtoReflect.Descriptor instead.
 func (*GetSupportResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetSupportResponse) GetFiles() []*SupportFile {
@@ -1580,7 +1707,7 @@ type SupportFile struct {
 
 func (x *SupportFile) Reset() {
 	*x = SupportFile{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1719,7 @@ func (x *SupportFile) String() string {
 func (*SupportFile) ProtoMessage() {}
 
 func (x *SupportFile) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +1732,7 @@ func (x *SupportFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupportFile.ProtoReflect.Descriptor instead.
 func (*SupportFile) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SupportFile) GetName() string {
@@ -1632,7 +1759,7 @@ type SetLogLevelRequest struct {
 
 func (x *SetLogLevelRequest) Reset() {
 	*x = SetLogLevelRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1771,7 @@ func (x *SetLogLevelRequest) String() string {
 func (*SetLogLevelRequest) ProtoMessage() {}
 
 func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1784,7 @@ func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
 func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetLogLevelRequest) GetLevel() string {
@@ -1677,7 +1804,7 @@ type SetLogLevelResponse struct {
 
 func (x *SetLogLevelResponse) Reset() {
 	*x = SetLogLevelResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1816,7 @@ func (x *SetLogLevelResponse) String() string {
 func (*SetLogLevelResponse) ProtoMessage() {}
 
 func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1829,7 @@ func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
 func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetLogLevelResponse) GetLevel() string {
@@ -1728,7 +1855,7 @@ type PauseAccountRequest struct {
 
 func (x *PauseAccountRequest) Reset() {
 	*x = PauseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1867,7 @@ func (x *PauseAccountRequest) String() string {
 func (*PauseAccountRequest) ProtoMessage() {}
 
 func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1880,7 @@ func (x *PauseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountRequest.ProtoReflect.Descriptor instead.
 func (*PauseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseAccountRequest) GetName() string {
@@ -1771,7 +1898,7 @@ type PauseAccountResponse struct {
 
 func (x *PauseAccountResponse) Reset() {
 	*x = PauseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1910,7 @@ func (x *PauseAccountResponse) String() string {
 func (*PauseAccountResponse) ProtoMessage() {}
 
 func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1923,7 @@ func (x *PauseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAccountResponse.ProtoReflect.Descriptor instead.
 func (*PauseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 type RemoveAccountRequest struct {
@@ -1808,7 +1935,7 @@ type RemoveAccountRequest struct {
 
 func (x *RemoveAccountRequest) Reset() {
 	*x = RemoveAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1947,7 @@ func (x *RemoveAccountRequest) String() string {
 func (*RemoveAccountRequest) ProtoMessage() {}
 
 func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1960,7 @@ func (x *RemoveAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveAccountRequest) GetName() string {
@@ -1852,7 +1979,7 @@ type RemoveAccountResponse struct {
 
 func (x *RemoveAccountResponse) Reset() {
 	*x = RemoveAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1991,7 @@ func (x *RemoveAccountResponse) String() string {
 func (*RemoveAccountResponse) ProtoMessage() {}
 
 func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +2004,7 @@ func (x *RemoveAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAccountResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveAccountResponse) GetRowsDeleted() uint64 {
@@ -1896,7 +2023,7 @@ type ReleaseAccountRequest struct {
 
 func (x *ReleaseAccountRequest) Reset() {
 	*x = ReleaseAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2035,7 @@ func (x *ReleaseAccountRequest) String() string {
 func (*ReleaseAccountRequest) ProtoMessage() {}
 
 func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2048,7 @@ func (x *ReleaseAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReleaseAccountRequest) GetName() string {
@@ -1940,7 +2067,7 @@ type ReleaseAccountResponse struct {
 
 func (x *ReleaseAccountResponse) Reset() {
 	*x = ReleaseAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1952,7 +2079,7 @@ func (x *ReleaseAccountResponse) String() string {
 func (*ReleaseAccountResponse) ProtoMessage() {}
 
 func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2092,7 @@ func (x *ReleaseAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseAccountResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReleaseAccountResponse) GetRowsDeleted() uint64 {
@@ -1984,7 +2111,7 @@ type ResumeAccountRequest struct {
 
 func (x *ResumeAccountRequest) Reset() {
 	*x = ResumeAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2123,7 @@ func (x *ResumeAccountRequest) String() string {
 func (*ResumeAccountRequest) ProtoMessage() {}
 
 func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2136,7 @@ func (x *ResumeAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResumeAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResumeAccountRequest) GetName() string {
@@ -2027,7 +2154,7 @@ type ResumeAccountResponse struct {
 
 func (x *ResumeAccountResponse) Reset() {
 	*x = ResumeAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2166,7 @@ func (x *ResumeAccountResponse) String() string {
 func (*ResumeAccountResponse) ProtoMessage() {}
 
 func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2179,7 @@ func (x *ResumeAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResumeAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 type AllowReplacementRequest struct {
@@ -2066,7 +2193,7 @@ type AllowReplacementRequest struct {
 
 func (x *AllowReplacementRequest) Reset() {
 	*x = AllowReplacementRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2205,7 @@ func (x *AllowReplacementRequest) String() string {
 func (*AllowReplacementRequest) ProtoMessage() {}
 
 func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2218,7 @@ func (x *AllowReplacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementRequest.ProtoReflect.Descriptor instead.
 func (*AllowReplacementRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AllowReplacementRequest) GetName() string {
@@ -2116,7 +2243,7 @@ type AllowReplacementResponse struct {
 
 func (x *AllowReplacementResponse) Reset() {
 	*x = AllowReplacementResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2255,7 @@ func (x *AllowReplacementResponse) String() string {
 func (*AllowReplacementResponse) ProtoMessage() {}
 
 func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2268,7 @@ func (x *AllowReplacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacementResponse.ProtoReflect.Descriptor instead.
 func (*AllowReplacementResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 // AccountPermissions lists the Spinnaker roles that can use an account. Without any role, every user has access.
@@ -2155,7 +2282,7 @@ type AccountPermissions struct {
 
 func (x *AccountPermissions) Reset() {
 	*x = AccountPermissions{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2294,7 @@ func (x *AccountPermissions) String() string {
 func (*AccountPermissions) ProtoMessage() {}
 
 func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2307,7 @@ func (x *AccountPermissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountPermissions.ProtoReflect.Descriptor instead.
 func (*AccountPermissions) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccountPermissions) GetRead() []string {
@@ -2208,7 +2335,7 @@ type ResyncAccountRequest struct {
 
 func (x *ResyncAccountRequest) Reset() {
 	*x = ResyncAccountRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +2347,7 @@ func (x *ResyncAccountRequest) String() string {
 func (*ResyncAccountRequest) ProtoMessage() {}
 
 func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2360,7 @@ func (x *ResyncAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountRequest.ProtoReflect.Descriptor instead.
 func (*ResyncAccountRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ResyncAccountRequest) GetName() string {
@@ -2264,7 +2391,7 @@ type ResyncAccountResponse struct {
 
 func (x *ResyncAccountResponse) Reset() {
 	*x = ResyncAccountResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2403,7 @@ func (x *ResyncAccountResponse) String() string {
 func (*ResyncAccountResponse) ProtoMessage() {}
 
 func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2416,7 @@ func (x *ResyncAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncAccountResponse.ProtoReflect.Descriptor instead.
 func (*ResyncAccountResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ResyncAccountResponse) GetGroups() []*ResyncedGroup {
@@ -2329,7 +2456,7 @@ type ResyncedGroup struct {
 
 func (x *ResyncedGroup) Reset() {
 	*x = ResyncedGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2468,7 @@ func (x *ResyncedGroup) String() string {
 func (*ResyncedGroup) ProtoMessage() {}
 
 func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2481,7 @@ func (x *ResyncedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncedGroup.ProtoReflect.Descriptor instead.
 func (*ResyncedGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ResyncedGroup) GetKind() string {
@@ -2407,7 +2534,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2546,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2559,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CreateTokenRequest) GetAccounts() []string {
@@ -2488,7 +2615,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2627,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2640,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreateTokenResponse) GetId() string {
@@ -2545,7 +2672,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2684,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2697,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 type ListTokensResponse struct {
@@ -2582,7 +2709,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2721,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2734,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -2636,7 +2763,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2775,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2788,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Token) GetId() string {
@@ -2743,7 +2870,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2882,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2895,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -2786,7 +2913,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2925,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2938,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 type ExecuteRequest struct {
@@ -2826,7 +2953,7 @@ type ExecuteRequest struct {
 
 func (x *ExecuteRequest) Reset() {
 	*x = ExecuteRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +2965,7 @@ func (x *ExecuteRequest) String() string {
 func (*ExecuteRequest) ProtoMessage() {}
 
 func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +2978,7 @@ func (x *ExecuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExecuteRequest) GetAccount() string {
@@ -2896,7 +3023,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +3035,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2921,7 +3048,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExecuteResponse) GetFrame() isExecuteResponse_Frame {
@@ -3002,7 +3129,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3141,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3154,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListAuditRequest) GetLimit() uint32 {
@@ -3088,7 +3215,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3227,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3240,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -3138,14 +3265,22 @@ type AuditEntry struct {
 	Target string `protobuf:"bytes,8,opt,name=target,proto3" json:"target,omitempty"`
 	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
 	// "ok", or the reason for the failure.
-	Outcome       string `protobuf:"bytes,10,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Outcome string `protobuf:"bytes,10,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// The reason code of the outcome: "Succeeded", "PermissionDenied", "Failed", or that of a dynamic account.
+	OutcomeCode string `protobuf:"bytes,11,opt,name=outcome_code,json=outcomeCode,proto3" json:"outcome_code,omitempty"`
+	// The request was a dry run.
+	DryRun bool `protobuf:"varint,12,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The request did not wait for its sync or rollback, so the outcome is that of the start.
+	NoWait bool `protobuf:"varint,13,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
+	// The rollout that a rollback request named, if any.
+	RolloutId     string `protobuf:"bytes,14,opt,name=rollout_id,json=rolloutId,proto3" json:"rollout_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3292,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3305,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AuditEntry) GetId() uint64 {
@@ -3243,6 +3378,34 @@ func (x *AuditEntry) GetOutcome() string {
 	return ""
 }
 
+func (x *AuditEntry) GetOutcomeCode() string {
+	if x != nil {
+		return x.OutcomeCode
+	}
+	return ""
+}
+
+func (x *AuditEntry) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *AuditEntry) GetNoWait() bool {
+	if x != nil {
+		return x.NoWait
+	}
+	return false
+}
+
+func (x *AuditEntry) GetRolloutId() string {
+	if x != nil {
+		return x.RolloutId
+	}
+	return ""
+}
+
 type RotateKeyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3251,7 +3414,7 @@ type RotateKeyRequest struct {
 
 func (x *RotateKeyRequest) Reset() {
 	*x = RotateKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3263,7 +3426,7 @@ func (x *RotateKeyRequest) String() string {
 func (*RotateKeyRequest) ProtoMessage() {}
 
 func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3276,7 +3439,7 @@ func (x *RotateKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 type RotateKeyResponse struct {
@@ -3290,7 +3453,7 @@ type RotateKeyResponse struct {
 
 func (x *RotateKeyResponse) Reset() {
 	*x = RotateKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3302,7 +3465,7 @@ func (x *RotateKeyResponse) String() string {
 func (*RotateKeyResponse) ProtoMessage() {}
 
 func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3315,7 +3478,7 @@ func (x *RotateKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RotateKeyResponse) GetKeyId() string {
@@ -3347,7 +3510,7 @@ type ReplaceAuthorityRequest struct {
 
 func (x *ReplaceAuthorityRequest) Reset() {
 	*x = ReplaceAuthorityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3359,7 +3522,7 @@ func (x *ReplaceAuthorityRequest) String() string {
 func (*ReplaceAuthorityRequest) ProtoMessage() {}
 
 func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3372,7 +3535,7 @@ func (x *ReplaceAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReplaceAuthorityRequest) GetStep() string {
@@ -3417,7 +3580,7 @@ type ReplaceAuthorityResponse struct {
 
 func (x *ReplaceAuthorityResponse) Reset() {
 	*x = ReplaceAuthorityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3592,7 @@ func (x *ReplaceAuthorityResponse) String() string {
 func (*ReplaceAuthorityResponse) ProtoMessage() {}
 
 func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3605,7 @@ func (x *ReplaceAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReplaceAuthorityResponse) GetPin() string {
@@ -3502,7 +3665,7 @@ type RotationProgress struct {
 
 func (x *RotationProgress) Reset() {
 	*x = RotationProgress{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3677,7 @@ func (x *RotationProgress) String() string {
 func (*RotationProgress) ProtoMessage() {}
 
 func (x *RotationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3690,7 @@ func (x *RotationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress.ProtoReflect.Descriptor instead.
 func (*RotationProgress) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RotationProgress) GetStep() string {
@@ -3581,7 +3744,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3593,7 +3756,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3606,7 +3769,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListOperationsRequest) GetAccount() string {
@@ -3702,7 +3865,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3714,7 +3877,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3727,7 +3890,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListOperationsResponse) GetOperations() []*Operation {
@@ -3786,7 +3949,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3961,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3974,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Operation) GetId() string {
@@ -3969,7 +4132,7 @@ type ListOperationsModesRequest struct {
 
 func (x *ListOperationsModesRequest) Reset() {
 	*x = ListOperationsModesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4144,7 @@ func (x *ListOperationsModesRequest) String() string {
 func (*ListOperationsModesRequest) ProtoMessage() {}
 
 func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4157,7 @@ func (x *ListOperationsModesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 type ListOperationsModesResponse struct {
@@ -4008,7 +4171,7 @@ type ListOperationsModesResponse struct {
 
 func (x *ListOperationsModesResponse) Reset() {
 	*x = ListOperationsModesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4183,7 @@ func (x *ListOperationsModesResponse) String() string {
 func (*ListOperationsModesResponse) ProtoMessage() {}
 
 func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4196,7 @@ func (x *ListOperationsModesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsModesResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsModesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListOperationsModesResponse) GetDefaultMode() string {
@@ -4063,7 +4226,7 @@ type OperationsMode struct {
 
 func (x *OperationsMode) Reset() {
 	*x = OperationsMode{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4238,7 @@ func (x *OperationsMode) String() string {
 func (*OperationsMode) ProtoMessage() {}
 
 func (x *OperationsMode) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4251,7 @@ func (x *OperationsMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationsMode.ProtoReflect.Descriptor instead.
 func (*OperationsMode) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *OperationsMode) GetPattern() string {
@@ -4124,7 +4287,7 @@ type SetOperationsModeRequest struct {
 
 func (x *SetOperationsModeRequest) Reset() {
 	*x = SetOperationsModeRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4299,7 @@ func (x *SetOperationsModeRequest) String() string {
 func (*SetOperationsModeRequest) ProtoMessage() {}
 
 func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4312,7 @@ func (x *SetOperationsModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeRequest.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetOperationsModeRequest) GetPattern() string {
@@ -4174,7 +4337,7 @@ type SetOperationsModeResponse struct {
 
 func (x *SetOperationsModeResponse) Reset() {
 	*x = SetOperationsModeResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4349,7 @@ func (x *SetOperationsModeResponse) String() string {
 func (*SetOperationsModeResponse) ProtoMessage() {}
 
 func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4362,7 @@ func (x *SetOperationsModeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperationsModeResponse.ProtoReflect.Descriptor instead.
 func (*SetOperationsModeResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 type IssuePluginCertificateRequest struct {
@@ -4215,7 +4378,7 @@ type IssuePluginCertificateRequest struct {
 
 func (x *IssuePluginCertificateRequest) Reset() {
 	*x = IssuePluginCertificateRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4390,7 @@ func (x *IssuePluginCertificateRequest) String() string {
 func (*IssuePluginCertificateRequest) ProtoMessage() {}
 
 func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4403,7 @@ func (x *IssuePluginCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateRequest.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *IssuePluginCertificateRequest) GetCsr() []byte {
@@ -4279,7 +4442,7 @@ type IssuePluginCertificateResponse struct {
 
 func (x *IssuePluginCertificateResponse) Reset() {
 	*x = IssuePluginCertificateResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4291,7 +4454,7 @@ func (x *IssuePluginCertificateResponse) String() string {
 func (*IssuePluginCertificateResponse) ProtoMessage() {}
 
 func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4304,7 +4467,7 @@ func (x *IssuePluginCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuePluginCertificateResponse.ProtoReflect.Descriptor instead.
 func (*IssuePluginCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *IssuePluginCertificateResponse) GetId() string {
@@ -4351,7 +4514,7 @@ type ListDynamicAccountsRequest struct {
 
 func (x *ListDynamicAccountsRequest) Reset() {
 	*x = ListDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4526,7 @@ func (x *ListDynamicAccountsRequest) String() string {
 func (*ListDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4539,7 @@ func (x *ListDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListDynamicAccountsRequest) GetNames() []string {
@@ -4432,7 +4595,7 @@ type ListDynamicAccountsResponse struct {
 
 func (x *ListDynamicAccountsResponse) Reset() {
 	*x = ListDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4444,7 +4607,7 @@ func (x *ListDynamicAccountsResponse) String() string {
 func (*ListDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4457,7 +4620,7 @@ func (x *ListDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListDynamicAccountsResponse) GetAccounts() []*DynamicAccount {
@@ -4498,7 +4661,7 @@ type FoundAccounts struct {
 
 func (x *FoundAccounts) Reset() {
 	*x = FoundAccounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4510,7 +4673,7 @@ func (x *FoundAccounts) String() string {
 func (*FoundAccounts) ProtoMessage() {}
 
 func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4523,7 +4686,7 @@ func (x *FoundAccounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAccounts.ProtoReflect.Descriptor instead.
 func (*FoundAccounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FoundAccounts) GetSource() string {
@@ -4620,14 +4783,16 @@ type DynamicAccount struct {
 	Source  string                 `protobuf:"bytes,11,opt,name=source,proto3" json:"source,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=created,proto3" json:"created,omitempty"`
 	// When the account entered its state.
-	Since         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
+	// The reason code, such as "NoEligibleAgent". Empty if reason is empty.
+	ReasonCode    string `protobuf:"bytes,14,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DynamicAccount) Reset() {
 	*x = DynamicAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4804,7 @@ func (x *DynamicAccount) String() string {
 func (*DynamicAccount) ProtoMessage() {}
 
 func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4817,7 @@ func (x *DynamicAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicAccount.ProtoReflect.Descriptor instead.
 func (*DynamicAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DynamicAccount) GetName() string {
@@ -4746,6 +4911,13 @@ func (x *DynamicAccount) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *DynamicAccount) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
 type PutDynamicAccountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One JSON object for each account, in the format of Clouddriver and the Armory Scale Agent (name,
@@ -4765,7 +4937,7 @@ type PutDynamicAccountsRequest struct {
 
 func (x *PutDynamicAccountsRequest) Reset() {
 	*x = PutDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4949,7 @@ func (x *PutDynamicAccountsRequest) String() string {
 func (*PutDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4962,7 @@ func (x *PutDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PutDynamicAccountsRequest) GetDefinitions() []string {
@@ -4838,7 +5010,7 @@ type PutDynamicAccountsResponse struct {
 
 func (x *PutDynamicAccountsResponse) Reset() {
 	*x = PutDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4850,7 +5022,7 @@ func (x *PutDynamicAccountsResponse) String() string {
 func (*PutDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4863,7 +5035,7 @@ func (x *PutDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*PutDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PutDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -4888,7 +5060,7 @@ type DynamicResult struct {
 
 func (x *DynamicResult) Reset() {
 	*x = DynamicResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +5072,7 @@ func (x *DynamicResult) String() string {
 func (*DynamicResult) ProtoMessage() {}
 
 func (x *DynamicResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5085,7 @@ func (x *DynamicResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DynamicResult.ProtoReflect.Descriptor instead.
 func (*DynamicResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DynamicResult) GetName() string {
@@ -4963,7 +5135,7 @@ type ChangeDynamicAccountsRequest struct {
 
 func (x *ChangeDynamicAccountsRequest) Reset() {
 	*x = ChangeDynamicAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5147,7 @@ func (x *ChangeDynamicAccountsRequest) String() string {
 func (*ChangeDynamicAccountsRequest) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5160,7 @@ func (x *ChangeDynamicAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ChangeDynamicAccountsRequest) GetNames() []string {
@@ -5042,7 +5214,7 @@ type ChangeDynamicAccountsResponse struct {
 
 func (x *ChangeDynamicAccountsResponse) Reset() {
 	*x = ChangeDynamicAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5226,7 @@ func (x *ChangeDynamicAccountsResponse) String() string {
 func (*ChangeDynamicAccountsResponse) ProtoMessage() {}
 
 func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5239,7 @@ func (x *ChangeDynamicAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDynamicAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeDynamicAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ChangeDynamicAccountsResponse) GetResults() []*DynamicResult {
@@ -5087,7 +5259,7 @@ type DisconnectAgentRequest struct {
 
 func (x *DisconnectAgentRequest) Reset() {
 	*x = DisconnectAgentRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5099,7 +5271,7 @@ func (x *DisconnectAgentRequest) String() string {
 func (*DisconnectAgentRequest) ProtoMessage() {}
 
 func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5112,7 +5284,7 @@ func (x *DisconnectAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DisconnectAgentRequest) GetAgent() string {
@@ -5131,7 +5303,7 @@ type DisconnectAgentResponse struct {
 
 func (x *DisconnectAgentResponse) Reset() {
 	*x = DisconnectAgentResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5315,7 @@ func (x *DisconnectAgentResponse) String() string {
 func (*DisconnectAgentResponse) ProtoMessage() {}
 
 func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5328,7 @@ func (x *DisconnectAgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectAgentResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectAgentResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DisconnectAgentResponse) GetSessions() uint32 {
@@ -5197,7 +5369,7 @@ type MigrationScope struct {
 
 func (x *MigrationScope) Reset() {
 	*x = MigrationScope{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5209,7 +5381,7 @@ func (x *MigrationScope) String() string {
 func (*MigrationScope) ProtoMessage() {}
 
 func (x *MigrationScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5222,7 +5394,7 @@ func (x *MigrationScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationScope.ProtoReflect.Descriptor instead.
 func (*MigrationScope) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MigrationScope) GetAccounts() []string {
@@ -5304,7 +5476,7 @@ type MigrationEntry struct {
 
 func (x *MigrationEntry) Reset() {
 	*x = MigrationEntry{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5316,7 +5488,7 @@ func (x *MigrationEntry) String() string {
 func (*MigrationEntry) ProtoMessage() {}
 
 func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5329,7 +5501,7 @@ func (x *MigrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEntry.ProtoReflect.Descriptor instead.
 func (*MigrationEntry) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MigrationEntry) GetFile() string {
@@ -5376,7 +5548,7 @@ type PlanMigrationRequest struct {
 
 func (x *PlanMigrationRequest) Reset() {
 	*x = PlanMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5388,7 +5560,7 @@ func (x *PlanMigrationRequest) String() string {
 func (*PlanMigrationRequest) ProtoMessage() {}
 
 func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5401,7 +5573,7 @@ func (x *PlanMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationRequest.ProtoReflect.Descriptor instead.
 func (*PlanMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PlanMigrationRequest) GetScope() *MigrationScope {
@@ -5424,7 +5596,7 @@ type PlanMigrationResponse struct {
 
 func (x *PlanMigrationResponse) Reset() {
 	*x = PlanMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5436,7 +5608,7 @@ func (x *PlanMigrationResponse) String() string {
 func (*PlanMigrationResponse) ProtoMessage() {}
 
 func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5449,7 +5621,7 @@ func (x *PlanMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanMigrationResponse.ProtoReflect.Descriptor instead.
 func (*PlanMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PlanMigrationResponse) GetSteps() []*MigrationStep {
@@ -5489,7 +5661,7 @@ type MigrationStep struct {
 
 func (x *MigrationStep) Reset() {
 	*x = MigrationStep{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5501,7 +5673,7 @@ func (x *MigrationStep) String() string {
 func (*MigrationStep) ProtoMessage() {}
 
 func (x *MigrationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5514,7 +5686,7 @@ func (x *MigrationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStep.ProtoReflect.Descriptor instead.
 func (*MigrationStep) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MigrationStep) GetAccount() string {
@@ -5600,7 +5772,7 @@ type MigrationSecret struct {
 
 func (x *MigrationSecret) Reset() {
 	*x = MigrationSecret{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5612,7 +5784,7 @@ func (x *MigrationSecret) String() string {
 func (*MigrationSecret) ProtoMessage() {}
 
 func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5625,7 +5797,7 @@ func (x *MigrationSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSecret.ProtoReflect.Descriptor instead.
 func (*MigrationSecret) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MigrationSecret) GetNamespace() string {
@@ -5658,7 +5830,7 @@ type ApplyMigrationRequest struct {
 
 func (x *ApplyMigrationRequest) Reset() {
 	*x = ApplyMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5670,7 +5842,7 @@ func (x *ApplyMigrationRequest) String() string {
 func (*ApplyMigrationRequest) ProtoMessage() {}
 
 func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5683,7 +5855,7 @@ func (x *ApplyMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationRequest.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ApplyMigrationRequest) GetScope() *MigrationScope {
@@ -5706,7 +5878,7 @@ type ApplyMigrationResponse struct {
 
 func (x *ApplyMigrationResponse) Reset() {
 	*x = ApplyMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5890,7 @@ func (x *ApplyMigrationResponse) String() string {
 func (*ApplyMigrationResponse) ProtoMessage() {}
 
 func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5903,7 @@ func (x *ApplyMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyMigrationResponse.ProtoReflect.Descriptor instead.
 func (*ApplyMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ApplyMigrationResponse) GetWave() uint64 {
@@ -5767,7 +5939,7 @@ type MigrationResult struct {
 
 func (x *MigrationResult) Reset() {
 	*x = MigrationResult{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5779,7 +5951,7 @@ func (x *MigrationResult) String() string {
 func (*MigrationResult) ProtoMessage() {}
 
 func (x *MigrationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5792,7 +5964,7 @@ func (x *MigrationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationResult.ProtoReflect.Descriptor instead.
 func (*MigrationResult) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MigrationResult) GetAccount() string {
@@ -5830,7 +6002,7 @@ type RollbackMigrationRequest struct {
 
 func (x *RollbackMigrationRequest) Reset() {
 	*x = RollbackMigrationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +6014,7 @@ func (x *RollbackMigrationRequest) String() string {
 func (*RollbackMigrationRequest) ProtoMessage() {}
 
 func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +6027,7 @@ func (x *RollbackMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationRequest.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RollbackMigrationRequest) GetWave() uint64 {
@@ -5888,7 +6060,7 @@ type RollbackMigrationResponse struct {
 
 func (x *RollbackMigrationResponse) Reset() {
 	*x = RollbackMigrationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6072,7 @@ func (x *RollbackMigrationResponse) String() string {
 func (*RollbackMigrationResponse) ProtoMessage() {}
 
 func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6085,7 @@ func (x *RollbackMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMigrationResponse.ProtoReflect.Descriptor instead.
 func (*RollbackMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RollbackMigrationResponse) GetResults() []*MigrationResult {
@@ -5935,7 +6107,7 @@ type ListWavesRequest struct {
 
 func (x *ListWavesRequest) Reset() {
 	*x = ListWavesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5947,7 +6119,7 @@ func (x *ListWavesRequest) String() string {
 func (*ListWavesRequest) ProtoMessage() {}
 
 func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5960,7 +6132,7 @@ func (x *ListWavesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesRequest.ProtoReflect.Descriptor instead.
 func (*ListWavesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListWavesRequest) GetWaves() []uint64 {
@@ -5987,7 +6159,7 @@ type ListWavesResponse struct {
 
 func (x *ListWavesResponse) Reset() {
 	*x = ListWavesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6171,7 @@ func (x *ListWavesResponse) String() string {
 func (*ListWavesResponse) ProtoMessage() {}
 
 func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6184,7 @@ func (x *ListWavesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWavesResponse.ProtoReflect.Descriptor instead.
 func (*ListWavesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListWavesResponse) GetWaves() []*Wave {
@@ -6035,7 +6207,7 @@ type Wave struct {
 
 func (x *Wave) Reset() {
 	*x = Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6219,7 @@ func (x *Wave) String() string {
 func (*Wave) ProtoMessage() {}
 
 func (x *Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6232,7 @@ func (x *Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wave.ProtoReflect.Descriptor instead.
 func (*Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Wave) GetWave() uint64 {
@@ -6119,7 +6291,7 @@ type WaveAccount struct {
 
 func (x *WaveAccount) Reset() {
 	*x = WaveAccount{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6303,7 @@ func (x *WaveAccount) String() string {
 func (*WaveAccount) ProtoMessage() {}
 
 func (x *WaveAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6316,7 @@ func (x *WaveAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAccount.ProtoReflect.Descriptor instead.
 func (*WaveAccount) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WaveAccount) GetAccount() string {
@@ -6218,7 +6390,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6230,7 +6402,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6243,7 +6415,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 type GetActivityResponse struct {
@@ -6256,7 +6428,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6440,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6453,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetActivityResponse) GetMinutes() []*Minute {
@@ -6308,7 +6480,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6492,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6505,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Minute) GetBegins() *timestamppb.Timestamp {
@@ -6393,7 +6565,7 @@ type ListApplicationsRequest struct {
 
 func (x *ListApplicationsRequest) Reset() {
 	*x = ListApplicationsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6405,7 +6577,7 @@ func (x *ListApplicationsRequest) String() string {
 func (*ListApplicationsRequest) ProtoMessage() {}
 
 func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6418,7 +6590,7 @@ func (x *ListApplicationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListApplicationsRequest) GetContains() string {
@@ -6460,7 +6632,7 @@ type ListApplicationsResponse struct {
 
 func (x *ListApplicationsResponse) Reset() {
 	*x = ListApplicationsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6644,7 @@ func (x *ListApplicationsResponse) String() string {
 func (*ListApplicationsResponse) ProtoMessage() {}
 
 func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +6657,7 @@ func (x *ListApplicationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListApplicationsResponse) GetApplications() []*Application {
@@ -6513,7 +6685,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6525,7 +6697,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6538,7 +6710,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Application) GetName() string {
@@ -6566,7 +6738,7 @@ type GetApplicationRequest struct {
 
 func (x *GetApplicationRequest) Reset() {
 	*x = GetApplicationRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6578,7 +6750,7 @@ func (x *GetApplicationRequest) String() string {
 func (*GetApplicationRequest) ProtoMessage() {}
 
 func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6591,7 +6763,7 @@ func (x *GetApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GetApplicationRequest) GetName() string {
@@ -6620,7 +6792,7 @@ type GetApplicationResponse struct {
 
 func (x *GetApplicationResponse) Reset() {
 	*x = GetApplicationResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +6804,7 @@ func (x *GetApplicationResponse) String() string {
 func (*GetApplicationResponse) ProtoMessage() {}
 
 func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +6817,7 @@ func (x *GetApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *GetApplicationResponse) GetObjects() []*CachedObject {
@@ -6702,7 +6874,7 @@ type CachedObject struct {
 
 func (x *CachedObject) Reset() {
 	*x = CachedObject{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6886,7 @@ func (x *CachedObject) String() string {
 func (*CachedObject) ProtoMessage() {}
 
 func (x *CachedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6899,7 @@ func (x *CachedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedObject.ProtoReflect.Descriptor instead.
 func (*CachedObject) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CachedObject) GetAccount() string {
@@ -6872,7 +7044,7 @@ type InventoryStatus struct {
 
 func (x *InventoryStatus) Reset() {
 	*x = InventoryStatus{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6884,7 +7056,7 @@ func (x *InventoryStatus) String() string {
 func (*InventoryStatus) ProtoMessage() {}
 
 func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6897,7 +7069,7 @@ func (x *InventoryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryStatus.ProtoReflect.Descriptor instead.
 func (*InventoryStatus) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *InventoryStatus) GetComplete() bool {
@@ -6963,7 +7135,7 @@ type HealthCounts struct {
 
 func (x *HealthCounts) Reset() {
 	*x = HealthCounts{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7147,7 @@ func (x *HealthCounts) String() string {
 func (*HealthCounts) ProtoMessage() {}
 
 func (x *HealthCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7160,7 @@ func (x *HealthCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCounts.ProtoReflect.Descriptor instead.
 func (*HealthCounts) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HealthCounts) GetFailed() uint32 {
@@ -7042,7 +7214,7 @@ type ListApplicationHealthRequest struct {
 
 func (x *ListApplicationHealthRequest) Reset() {
 	*x = ListApplicationHealthRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7054,7 +7226,7 @@ func (x *ListApplicationHealthRequest) String() string {
 func (*ListApplicationHealthRequest) ProtoMessage() {}
 
 func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7067,7 +7239,7 @@ func (x *ListApplicationHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListApplicationHealthRequest) GetContains() string {
@@ -7115,7 +7287,7 @@ type ListApplicationHealthResponse struct {
 
 func (x *ListApplicationHealthResponse) Reset() {
 	*x = ListApplicationHealthResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7127,7 +7299,7 @@ func (x *ListApplicationHealthResponse) String() string {
 func (*ListApplicationHealthResponse) ProtoMessage() {}
 
 func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7140,7 +7312,7 @@ func (x *ListApplicationHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicationHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicationHealthResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListApplicationHealthResponse) GetApplications() []*ApplicationHealth {
@@ -7195,7 +7367,7 @@ type ApplicationHealth struct {
 
 func (x *ApplicationHealth) Reset() {
 	*x = ApplicationHealth{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7379,7 @@ func (x *ApplicationHealth) String() string {
 func (*ApplicationHealth) ProtoMessage() {}
 
 func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7392,7 @@ func (x *ApplicationHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationHealth.ProtoReflect.Descriptor instead.
 func (*ApplicationHealth) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ApplicationHealth) GetName() string {
@@ -7271,7 +7443,7 @@ type GetApplicationVersionsRequest struct {
 
 func (x *GetApplicationVersionsRequest) Reset() {
 	*x = GetApplicationVersionsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7283,7 +7455,7 @@ func (x *GetApplicationVersionsRequest) String() string {
 func (*GetApplicationVersionsRequest) ProtoMessage() {}
 
 func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7296,7 +7468,7 @@ func (x *GetApplicationVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsRequest.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GetApplicationVersionsRequest) GetName() string {
@@ -7336,7 +7508,7 @@ type GetApplicationVersionsResponse struct {
 
 func (x *GetApplicationVersionsResponse) Reset() {
 	*x = GetApplicationVersionsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7520,7 @@ func (x *GetApplicationVersionsResponse) String() string {
 func (*GetApplicationVersionsResponse) ProtoMessage() {}
 
 func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7533,7 @@ func (x *GetApplicationVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetApplicationVersionsResponse.ProtoReflect.Descriptor instead.
 func (*GetApplicationVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GetApplicationVersionsResponse) GetSummary() string {
@@ -7420,7 +7592,7 @@ type VersionGroup struct {
 
 func (x *VersionGroup) Reset() {
 	*x = VersionGroup{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7432,7 +7604,7 @@ func (x *VersionGroup) String() string {
 func (*VersionGroup) ProtoMessage() {}
 
 func (x *VersionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7445,7 +7617,7 @@ func (x *VersionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionGroup.ProtoReflect.Descriptor instead.
 func (*VersionGroup) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *VersionGroup) GetVersion() string {
@@ -7506,7 +7678,7 @@ type SearchResourcesRequest struct {
 
 func (x *SearchResourcesRequest) Reset() {
 	*x = SearchResourcesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7518,7 +7690,7 @@ func (x *SearchResourcesRequest) String() string {
 func (*SearchResourcesRequest) ProtoMessage() {}
 
 func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7531,7 +7703,7 @@ func (x *SearchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*SearchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SearchResourcesRequest) GetQuery() string {
@@ -7582,7 +7754,7 @@ type SearchResourcesResponse struct {
 
 func (x *SearchResourcesResponse) Reset() {
 	*x = SearchResourcesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7594,7 +7766,7 @@ func (x *SearchResourcesResponse) String() string {
 func (*SearchResourcesResponse) ProtoMessage() {}
 
 func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7607,7 +7779,7 @@ func (x *SearchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*SearchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SearchResourcesResponse) GetWorkloads() []*CachedObject {
@@ -7686,7 +7858,7 @@ type SearchMatch struct {
 
 func (x *SearchMatch) Reset() {
 	*x = SearchMatch{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7870,7 @@ func (x *SearchMatch) String() string {
 func (*SearchMatch) ProtoMessage() {}
 
 func (x *SearchMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7883,7 @@ func (x *SearchMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
 func (*SearchMatch) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SearchMatch) GetName() string {
@@ -7755,7 +7927,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7767,7 +7939,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7780,7 +7952,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GetResourceRequest) GetAccount() string {
@@ -7828,7 +8000,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +8012,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +8025,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GetResourceResponse) GetResource() *CachedObject {
@@ -7924,7 +8096,7 @@ type ResourceContainer struct {
 
 func (x *ResourceContainer) Reset() {
 	*x = ResourceContainer{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7936,7 +8108,7 @@ func (x *ResourceContainer) String() string {
 func (*ResourceContainer) ProtoMessage() {}
 
 func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7949,7 +8121,7 @@ func (x *ResourceContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceContainer.ProtoReflect.Descriptor instead.
 func (*ResourceContainer) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResourceContainer) GetName() string {
@@ -8021,7 +8193,7 @@ type ResourceCondition struct {
 
 func (x *ResourceCondition) Reset() {
 	*x = ResourceCondition{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8033,7 +8205,7 @@ func (x *ResourceCondition) String() string {
 func (*ResourceCondition) ProtoMessage() {}
 
 func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8046,7 +8218,7 @@ func (x *ResourceCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceCondition.ProtoReflect.Descriptor instead.
 func (*ResourceCondition) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ResourceCondition) GetType() string {
@@ -8092,7 +8264,7 @@ type ListFreezesRequest struct {
 
 func (x *ListFreezesRequest) Reset() {
 	*x = ListFreezesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8104,7 +8276,7 @@ func (x *ListFreezesRequest) String() string {
 func (*ListFreezesRequest) ProtoMessage() {}
 
 func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8117,7 +8289,7 @@ func (x *ListFreezesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesRequest.ProtoReflect.Descriptor instead.
 func (*ListFreezesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 type ListFreezesResponse struct {
@@ -8130,7 +8302,7 @@ type ListFreezesResponse struct {
 
 func (x *ListFreezesResponse) Reset() {
 	*x = ListFreezesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8314,7 @@ func (x *ListFreezesResponse) String() string {
 func (*ListFreezesResponse) ProtoMessage() {}
 
 func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8327,7 @@ func (x *ListFreezesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFreezesResponse.ProtoReflect.Descriptor instead.
 func (*ListFreezesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListFreezesResponse) GetFreezes() []*Freeze {
@@ -8184,7 +8356,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8196,7 +8368,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8209,7 +8381,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Freeze) GetPattern() string {
@@ -8268,7 +8440,7 @@ type FreezeAccountsRequest struct {
 
 func (x *FreezeAccountsRequest) Reset() {
 	*x = FreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8280,7 +8452,7 @@ func (x *FreezeAccountsRequest) String() string {
 func (*FreezeAccountsRequest) ProtoMessage() {}
 
 func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8293,7 +8465,7 @@ func (x *FreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *FreezeAccountsRequest) GetPatterns() []string {
@@ -8325,7 +8497,7 @@ type FreezeAccountsResponse struct {
 
 func (x *FreezeAccountsResponse) Reset() {
 	*x = FreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8337,7 +8509,7 @@ func (x *FreezeAccountsResponse) String() string {
 func (*FreezeAccountsResponse) ProtoMessage() {}
 
 func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8350,7 +8522,7 @@ func (x *FreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 type UnfreezeAccountsRequest struct {
@@ -8363,7 +8535,7 @@ type UnfreezeAccountsRequest struct {
 
 func (x *UnfreezeAccountsRequest) Reset() {
 	*x = UnfreezeAccountsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8375,7 +8547,7 @@ func (x *UnfreezeAccountsRequest) String() string {
 func (*UnfreezeAccountsRequest) ProtoMessage() {}
 
 func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8388,7 +8560,7 @@ func (x *UnfreezeAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *UnfreezeAccountsRequest) GetPatterns() []string {
@@ -8406,7 +8578,7 @@ type UnfreezeAccountsResponse struct {
 
 func (x *UnfreezeAccountsResponse) Reset() {
 	*x = UnfreezeAccountsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8418,7 +8590,7 @@ func (x *UnfreezeAccountsResponse) String() string {
 func (*UnfreezeAccountsResponse) ProtoMessage() {}
 
 func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8431,7 +8603,7 @@ func (x *UnfreezeAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeAccountsResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 type ListReceiptsRequest struct {
@@ -8452,7 +8624,7 @@ type ListReceiptsRequest struct {
 
 func (x *ListReceiptsRequest) Reset() {
 	*x = ListReceiptsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8464,7 +8636,7 @@ func (x *ListReceiptsRequest) String() string {
 func (*ListReceiptsRequest) ProtoMessage() {}
 
 func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8477,7 +8649,7 @@ func (x *ListReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListReceiptsRequest) GetSinceSeconds() uint64 {
@@ -8537,7 +8709,7 @@ type ListReceiptsResponse struct {
 
 func (x *ListReceiptsResponse) Reset() {
 	*x = ListReceiptsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8549,7 +8721,7 @@ func (x *ListReceiptsResponse) String() string {
 func (*ListReceiptsResponse) ProtoMessage() {}
 
 func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8562,7 +8734,7 @@ func (x *ListReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListReceiptsResponse) GetReceipts() []string {
@@ -8594,7 +8766,7 @@ type GetReceiptKeyRequest struct {
 
 func (x *GetReceiptKeyRequest) Reset() {
 	*x = GetReceiptKeyRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8606,7 +8778,7 @@ func (x *GetReceiptKeyRequest) String() string {
 func (*GetReceiptKeyRequest) ProtoMessage() {}
 
 func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8619,7 +8791,7 @@ func (x *GetReceiptKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 type GetReceiptKeyResponse struct {
@@ -8632,7 +8804,7 @@ type GetReceiptKeyResponse struct {
 
 func (x *GetReceiptKeyResponse) Reset() {
 	*x = GetReceiptKeyResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8644,7 +8816,7 @@ func (x *GetReceiptKeyResponse) String() string {
 func (*GetReceiptKeyResponse) ProtoMessage() {}
 
 func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8657,7 +8829,7 @@ func (x *GetReceiptKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReceiptKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetReceiptKeyResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetReceiptKeyResponse) GetPublicKey() string {
@@ -8675,7 +8847,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8687,7 +8859,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[124]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8700,7 +8872,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{124}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 type ListGroupsResponse struct {
@@ -8714,7 +8886,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8726,7 +8898,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[125]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8739,7 +8911,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{125}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -8766,7 +8938,7 @@ type ListGroupProblemsRequest struct {
 
 func (x *ListGroupProblemsRequest) Reset() {
 	*x = ListGroupProblemsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8950,7 @@ func (x *ListGroupProblemsRequest) String() string {
 func (*ListGroupProblemsRequest) ProtoMessage() {}
 
 func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[126]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8963,7 @@ func (x *ListGroupProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{126}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListGroupProblemsRequest) GetAccount() string {
@@ -8817,7 +8989,7 @@ type ListGroupProblemsResponse struct {
 
 func (x *ListGroupProblemsResponse) Reset() {
 	*x = ListGroupProblemsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8829,7 +9001,7 @@ func (x *ListGroupProblemsResponse) String() string {
 func (*ListGroupProblemsResponse) ProtoMessage() {}
 
 func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[127]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8842,7 +9014,7 @@ func (x *ListGroupProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{127}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListGroupProblemsResponse) GetCircuitBreaker() string {
@@ -8884,7 +9056,7 @@ type GroupProblem struct {
 
 func (x *GroupProblem) Reset() {
 	*x = GroupProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8896,7 +9068,7 @@ func (x *GroupProblem) String() string {
 func (*GroupProblem) ProtoMessage() {}
 
 func (x *GroupProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[128]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8909,7 +9081,7 @@ func (x *GroupProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupProblem.ProtoReflect.Descriptor instead.
 func (*GroupProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{128}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *GroupProblem) GetGroup() string {
@@ -8952,7 +9124,7 @@ type RolloutProblem struct {
 
 func (x *RolloutProblem) Reset() {
 	*x = RolloutProblem{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8964,7 +9136,7 @@ func (x *RolloutProblem) String() string {
 func (*RolloutProblem) ProtoMessage() {}
 
 func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[129]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8977,7 +9149,7 @@ func (x *RolloutProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutProblem.ProtoReflect.Descriptor instead.
 func (*RolloutProblem) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{129}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RolloutProblem) GetId() string {
@@ -9080,7 +9252,7 @@ type ListGroupValuesRequest struct {
 
 func (x *ListGroupValuesRequest) Reset() {
 	*x = ListGroupValuesRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9092,7 +9264,7 @@ func (x *ListGroupValuesRequest) String() string {
 func (*ListGroupValuesRequest) ProtoMessage() {}
 
 func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[130]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9105,7 +9277,7 @@ func (x *ListGroupValuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{130}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListGroupValuesRequest) GetGroup() string {
@@ -9129,7 +9301,7 @@ type ListGroupValuesResponse struct {
 
 func (x *ListGroupValuesResponse) Reset() {
 	*x = ListGroupValuesResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9141,7 +9313,7 @@ func (x *ListGroupValuesResponse) String() string {
 func (*ListGroupValuesResponse) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[131]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9154,7 +9326,7 @@ func (x *ListGroupValuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListGroupValuesResponse) GetSubstitute() bool {
@@ -9195,7 +9367,7 @@ type SetGroupRequest struct {
 
 func (x *SetGroupRequest) Reset() {
 	*x = SetGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9207,7 +9379,7 @@ func (x *SetGroupRequest) String() string {
 func (*SetGroupRequest) ProtoMessage() {}
 
 func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[132]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9220,7 +9392,7 @@ func (x *SetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SetGroupRequest) GetDefinition() string {
@@ -9254,7 +9426,7 @@ type PreviewGroupRequest struct {
 
 func (x *PreviewGroupRequest) Reset() {
 	*x = PreviewGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9266,7 +9438,7 @@ func (x *PreviewGroupRequest) String() string {
 func (*PreviewGroupRequest) ProtoMessage() {}
 
 func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[133]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9279,7 +9451,7 @@ func (x *PreviewGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupRequest.ProtoReflect.Descriptor instead.
 func (*PreviewGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{133}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *PreviewGroupRequest) GetChange() *SetGroupRequest {
@@ -9306,7 +9478,7 @@ type PreviewGroupResponse struct {
 
 func (x *PreviewGroupResponse) Reset() {
 	*x = PreviewGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9490,7 @@ func (x *PreviewGroupResponse) String() string {
 func (*PreviewGroupResponse) ProtoMessage() {}
 
 func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[134]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9503,7 @@ func (x *PreviewGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewGroupResponse.ProtoReflect.Descriptor instead.
 func (*PreviewGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{134}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *PreviewGroupResponse) GetGroup() *Group {
@@ -9378,7 +9550,7 @@ type GetGroupDefinitionRequest struct {
 
 func (x *GetGroupDefinitionRequest) Reset() {
 	*x = GetGroupDefinitionRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9390,7 +9562,7 @@ func (x *GetGroupDefinitionRequest) String() string {
 func (*GetGroupDefinitionRequest) ProtoMessage() {}
 
 func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[135]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9403,7 +9575,7 @@ func (x *GetGroupDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{135}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *GetGroupDefinitionRequest) GetName() string {
@@ -9430,7 +9602,7 @@ type GetGroupDefinitionResponse struct {
 
 func (x *GetGroupDefinitionResponse) Reset() {
 	*x = GetGroupDefinitionResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9442,7 +9614,7 @@ func (x *GetGroupDefinitionResponse) String() string {
 func (*GetGroupDefinitionResponse) ProtoMessage() {}
 
 func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[136]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9455,7 +9627,7 @@ func (x *GetGroupDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{136}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GetGroupDefinitionResponse) GetDefinition() string {
@@ -9505,7 +9677,7 @@ type SetGroupResponse struct {
 
 func (x *SetGroupResponse) Reset() {
 	*x = SetGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9517,7 +9689,7 @@ func (x *SetGroupResponse) String() string {
 func (*SetGroupResponse) ProtoMessage() {}
 
 func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[137]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9530,7 +9702,7 @@ func (x *SetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{137}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SetGroupResponse) GetWaveProblem() string {
@@ -9556,7 +9728,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9568,7 +9740,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[138]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9581,7 +9753,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{138}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DeleteGroupRequest) GetName() string {
@@ -9599,7 +9771,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9611,7 +9783,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[139]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9624,7 +9796,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{139}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
 }
 
 type SyncGroupRequest struct {
@@ -9643,7 +9815,7 @@ type SyncGroupRequest struct {
 
 func (x *SyncGroupRequest) Reset() {
 	*x = SyncGroupRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9655,7 +9827,7 @@ func (x *SyncGroupRequest) String() string {
 func (*SyncGroupRequest) ProtoMessage() {}
 
 func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[140]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9668,7 +9840,7 @@ func (x *SyncGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupRequest.ProtoReflect.Descriptor instead.
 func (*SyncGroupRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{140}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SyncGroupRequest) GetGroup() string {
@@ -9718,7 +9890,7 @@ type SyncGroupResponse struct {
 
 func (x *SyncGroupResponse) Reset() {
 	*x = SyncGroupResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9730,7 +9902,7 @@ func (x *SyncGroupResponse) String() string {
 func (*SyncGroupResponse) ProtoMessage() {}
 
 func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[141]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9743,7 +9915,7 @@ func (x *SyncGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SyncGroupResponse) GetObjects() uint32 {
@@ -9807,7 +9979,7 @@ type ListRolloutsRequest struct {
 
 func (x *ListRolloutsRequest) Reset() {
 	*x = ListRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9819,7 +9991,7 @@ func (x *ListRolloutsRequest) String() string {
 func (*ListRolloutsRequest) ProtoMessage() {}
 
 func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[142]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9832,7 +10004,7 @@ func (x *ListRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*ListRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListRolloutsRequest) GetGroup() string {
@@ -9888,7 +10060,7 @@ type ListRolloutsResponse struct {
 
 func (x *ListRolloutsResponse) Reset() {
 	*x = ListRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9900,7 +10072,7 @@ func (x *ListRolloutsResponse) String() string {
 func (*ListRolloutsResponse) ProtoMessage() {}
 
 func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[143]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9913,7 +10085,7 @@ func (x *ListRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*ListRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{143}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListRolloutsResponse) GetRollouts() []*Rollout {
@@ -9981,7 +10153,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9993,7 +10165,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[144]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10006,7 +10178,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Rollout) GetId() string {
@@ -10166,7 +10338,7 @@ type Diff struct {
 
 func (x *Diff) Reset() {
 	*x = Diff{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10178,7 +10350,7 @@ func (x *Diff) String() string {
 func (*Diff) ProtoMessage() {}
 
 func (x *Diff) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[145]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10191,7 +10363,7 @@ func (x *Diff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff.ProtoReflect.Descriptor instead.
 func (*Diff) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Diff) GetAccountCount() uint32 {
@@ -10257,7 +10429,7 @@ type DiffManifestsRequest struct {
 
 func (x *DiffManifestsRequest) Reset() {
 	*x = DiffManifestsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10269,7 +10441,7 @@ func (x *DiffManifestsRequest) String() string {
 func (*DiffManifestsRequest) ProtoMessage() {}
 
 func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[146]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10282,7 +10454,7 @@ func (x *DiffManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsRequest.ProtoReflect.Descriptor instead.
 func (*DiffManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DiffManifestsRequest) GetAccount() string {
@@ -10315,7 +10487,7 @@ type DiffManifestsResponse struct {
 
 func (x *DiffManifestsResponse) Reset() {
 	*x = DiffManifestsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10327,7 +10499,7 @@ func (x *DiffManifestsResponse) String() string {
 func (*DiffManifestsResponse) ProtoMessage() {}
 
 func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[147]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10340,7 +10512,7 @@ func (x *DiffManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffManifestsResponse.ProtoReflect.Descriptor instead.
 func (*DiffManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{147}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *DiffManifestsResponse) GetDiff() *Diff {
@@ -10361,7 +10533,7 @@ type GetGroupDriftRequest struct {
 
 func (x *GetGroupDriftRequest) Reset() {
 	*x = GetGroupDriftRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10373,7 +10545,7 @@ func (x *GetGroupDriftRequest) String() string {
 func (*GetGroupDriftRequest) ProtoMessage() {}
 
 func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[148]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10386,7 +10558,7 @@ func (x *GetGroupDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{148}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *GetGroupDriftRequest) GetGroup() string {
@@ -10412,7 +10584,7 @@ type GetGroupDriftResponse struct {
 
 func (x *GetGroupDriftResponse) Reset() {
 	*x = GetGroupDriftResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10424,7 +10596,7 @@ func (x *GetGroupDriftResponse) String() string {
 func (*GetGroupDriftResponse) ProtoMessage() {}
 
 func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[149]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10437,7 +10609,7 @@ func (x *GetGroupDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupDriftResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupDriftResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{149}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *GetGroupDriftResponse) GetDiff() *Diff {
@@ -10458,7 +10630,7 @@ type AbortRolloutsRequest struct {
 
 func (x *AbortRolloutsRequest) Reset() {
 	*x = AbortRolloutsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10470,7 +10642,7 @@ func (x *AbortRolloutsRequest) String() string {
 func (*AbortRolloutsRequest) ProtoMessage() {}
 
 func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[150]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10483,7 +10655,7 @@ func (x *AbortRolloutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsRequest.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{150}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AbortRolloutsRequest) GetGroup() string {
@@ -10516,7 +10688,7 @@ type AbortRolloutsResponse struct {
 
 func (x *AbortRolloutsResponse) Reset() {
 	*x = AbortRolloutsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10528,7 +10700,7 @@ func (x *AbortRolloutsResponse) String() string {
 func (*AbortRolloutsResponse) ProtoMessage() {}
 
 func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[151]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10541,7 +10713,7 @@ func (x *AbortRolloutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRolloutsResponse.ProtoReflect.Descriptor instead.
 func (*AbortRolloutsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{151}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AbortRolloutsResponse) GetIds() []string {
@@ -10576,7 +10748,7 @@ type RollBackRolloutRequest struct {
 
 func (x *RollBackRolloutRequest) Reset() {
 	*x = RollBackRolloutRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +10760,7 @@ func (x *RollBackRolloutRequest) String() string {
 func (*RollBackRolloutRequest) ProtoMessage() {}
 
 func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[152]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +10773,7 @@ func (x *RollBackRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{152}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RollBackRolloutRequest) GetGroup() string {
@@ -10649,7 +10821,7 @@ type RollBackRolloutResponse struct {
 
 func (x *RollBackRolloutResponse) Reset() {
 	*x = RollBackRolloutResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10661,7 +10833,7 @@ func (x *RollBackRolloutResponse) String() string {
 func (*RollBackRolloutResponse) ProtoMessage() {}
 
 func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[153]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10674,7 +10846,7 @@ func (x *RollBackRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRolloutResponse.ProtoReflect.Descriptor instead.
 func (*RollBackRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{153}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RollBackRolloutResponse) GetRollout() *Rollout {
@@ -10708,7 +10880,7 @@ type Rollback struct {
 
 func (x *Rollback) Reset() {
 	*x = Rollback{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10892,7 @@ func (x *Rollback) String() string {
 func (*Rollback) ProtoMessage() {}
 
 func (x *Rollback) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[154]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10905,7 @@ func (x *Rollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback.ProtoReflect.Descriptor instead.
 func (*Rollback) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Rollback) GetState() string {
@@ -10786,7 +10958,7 @@ type ReleaseGroupsRequest struct {
 
 func (x *ReleaseGroupsRequest) Reset() {
 	*x = ReleaseGroupsRequest{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10798,7 +10970,7 @@ func (x *ReleaseGroupsRequest) String() string {
 func (*ReleaseGroupsRequest) ProtoMessage() {}
 
 func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[155]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10811,7 +10983,7 @@ func (x *ReleaseGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
 }
 
 type ReleaseGroupsResponse struct {
@@ -10822,7 +10994,7 @@ type ReleaseGroupsResponse struct {
 
 func (x *ReleaseGroupsResponse) Reset() {
 	*x = ReleaseGroupsResponse{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10834,7 +11006,7 @@ func (x *ReleaseGroupsResponse) String() string {
 func (*ReleaseGroupsResponse) ProtoMessage() {}
 
 func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[156]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10847,7 +11019,7 @@ func (x *ReleaseGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{156}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
 }
 
 type Group struct {
@@ -10879,7 +11051,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10891,7 +11063,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[157]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10904,7 +11076,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Group) GetName() string {
@@ -10998,7 +11170,7 @@ type RotationProgress_Client struct {
 
 func (x *RotationProgress_Client) Reset() {
 	*x = RotationProgress_Client{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11010,7 +11182,7 @@ func (x *RotationProgress_Client) String() string {
 func (*RotationProgress_Client) ProtoMessage() {}
 
 func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[159]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11023,7 +11195,7 @@ func (x *RotationProgress_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationProgress_Client.ProtoReflect.Descriptor instead.
 func (*RotationProgress_Client) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{52, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *RotationProgress_Client) GetName() string {
@@ -11071,7 +11243,7 @@ type ListGroupValuesResponse_Value struct {
 
 func (x *ListGroupValuesResponse_Value) Reset() {
 	*x = ListGroupValuesResponse_Value{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11083,7 +11255,7 @@ func (x *ListGroupValuesResponse_Value) String() string {
 func (*ListGroupValuesResponse_Value) ProtoMessage() {}
 
 func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[165]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11096,7 +11268,7 @@ func (x *ListGroupValuesResponse_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupValuesResponse_Value.ProtoReflect.Descriptor instead.
 func (*ListGroupValuesResponse_Value) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{131, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{132, 0}
 }
 
 func (x *ListGroupValuesResponse_Value) GetName() string {
@@ -11145,7 +11317,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11157,7 +11329,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[167]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11170,7 +11342,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 1}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -11201,7 +11373,7 @@ type SyncGroupResponse_Lacking struct {
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11213,7 +11385,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[168]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11226,7 +11398,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{141, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 2}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -11265,7 +11437,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11277,7 +11449,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11290,7 +11462,7 @@ func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Wave.ProtoReflect.Descriptor instead.
 func (*Rollout_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145, 0}
 }
 
 func (x *Rollout_Wave) GetMembers() []*Rollout_Member {
@@ -11340,7 +11512,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11352,7 +11524,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11365,7 +11537,7 @@ func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout_Member.ProtoReflect.Descriptor instead.
 func (*Rollout_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{144, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145, 1}
 }
 
 func (x *Rollout_Member) GetAccount() string {
@@ -11424,7 +11596,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11436,7 +11608,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11449,7 +11621,7 @@ func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Resource.ProtoReflect.Descriptor instead.
 func (*Diff_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146, 0}
 }
 
 func (x *Diff_Resource) GetKind() string {
@@ -11501,7 +11673,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11513,7 +11685,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11526,7 +11698,7 @@ func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Variant.ProtoReflect.Descriptor instead.
 func (*Diff_Variant) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146, 1}
 }
 
 func (x *Diff_Variant) GetAction() string {
@@ -11602,7 +11774,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11614,7 +11786,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11627,7 +11799,7 @@ func (x *Diff_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diff_Change.ProtoReflect.Descriptor instead.
 func (*Diff_Change) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{145, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{146, 2}
 }
 
 func (x *Diff_Change) GetPath() string {
@@ -11702,7 +11874,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11714,7 +11886,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11727,7 +11899,7 @@ func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Member.ProtoReflect.Descriptor instead.
 func (*Rollback_Member) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155, 0}
 }
 
 func (x *Rollback_Member) GetAccount() string {
@@ -11782,7 +11954,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11794,7 +11966,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11807,7 +11979,7 @@ func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollback_Resource.ProtoReflect.Descriptor instead.
 func (*Rollback_Resource) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{154, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{155, 1}
 }
 
 func (x *Rollback_Resource) GetKind() string {
@@ -11875,7 +12047,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11887,7 +12059,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11900,7 +12072,7 @@ func (x *Group_Last) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Last.ProtoReflect.Descriptor instead.
 func (*Group_Last) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157, 0}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 0}
 }
 
 func (x *Group_Last) GetVerb() string {
@@ -11986,7 +12158,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11998,7 +12170,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12011,7 +12183,7 @@ func (x *Group_Wave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group_Wave.ProtoReflect.Descriptor instead.
 func (*Group_Wave) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{157, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{158, 1}
 }
 
 func (x *Group_Wave) GetAccounts() []string {
@@ -12039,7 +12211,12 @@ var File_fairlead_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x12\n" +
+	"\x1dfairlead/admin/v1/admin.proto\x12\x11fairlead.admin.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"f\n" +
+	"\vErrorDetail\x12\x1f\n" +
+	"\vreason_code\x18\x01 \x01(\tR\n" +
+	"reasonCode\x12\x14\n" +
+	"\x05field\x18\x02 \x01(\tR\x05field\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x12\n" +
 	"\x10GetStatusRequest\"\xd6\x05\n" +
 	"\x11GetStatusResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -12071,7 +12248,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
 	"\astarted\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12\x1a\n" +
-	"\bproblems\x18\x04 \x03(\tR\bproblems\"\xa0\x02\n" +
+	"\bproblems\x18\x04 \x03(\tR\bproblems\"\xc5\x02\n" +
 	"\aSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x1a\n" +
@@ -12083,7 +12260,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"capability\x18\b \x01(\rR\n" +
 	"capability\x12\x1a\n" +
-	"\boutdated\x18\t \x01(\tR\boutdated\"/\n" +
+	"\boutdated\x18\t \x01(\tR\boutdated\x12#\n" +
+	"\routdated_code\x18\n" +
+	" \x01(\tR\foutdatedCode\"/\n" +
 	"\x11ListAgentsRequest\x12\x1a\n" +
 	"\boutdated\x18\x01 \x01(\bR\boutdated\"\xc9\x01\n" +
 	"\x12ListAgentsResponse\x120\n" +
@@ -12093,7 +12272,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"capability\x12-\n" +
 	"\x12minimum_capability\x18\x03 \x01(\rR\x11minimumCapability\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12\x18\n" +
-	"\awarning\x18\x05 \x01(\tR\awarning\"\x8f\x02\n" +
+	"\awarning\x18\x05 \x01(\tR\awarning\"\xb4\x02\n" +
 	"\x05Agent\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\tR\x05agent\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
@@ -12105,12 +12284,14 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
 	"\baccounts\x18\a \x03(\tR\baccounts\x12\x1a\n" +
 	"\boutdated\x18\b \x01(\tR\boutdated\x12\x18\n" +
-	"\arefused\x18\t \x01(\bR\arefused\"L\n" +
+	"\arefused\x18\t \x01(\bR\arefused\x12#\n" +
+	"\routdated_code\x18\n" +
+	" \x01(\tR\foutdatedCode\"L\n" +
 	"\x13ListAccountsRequest\x12\x1a\n" +
 	"\bfindings\x18\x01 \x01(\bR\bfindings\x12\x19\n" +
 	"\bkinds_of\x18\x02 \x03(\tR\akindsOf\"N\n" +
 	"\x14ListAccountsResponse\x126\n" +
-	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xab\x06\n" +
+	"\baccounts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.AccountR\baccounts\"\xce\x06\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -12134,26 +12315,35 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06labels\x18\x10 \x03(\v2&.fairlead.admin.v1.Account.LabelsEntryR\x06labels\x12C\n" +
 	"\x0fconnected_since\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\x0econnectedSince\x12C\n" +
 	"\rlist_failures\x18\x12 \x03(\v2\x1e.fairlead.admin.v1.ListFailureR\flistFailures\x12\x18\n" +
-	"\apolling\x18\x13 \x01(\bR\apolling\x1a9\n" +
+	"\apolling\x18\x13 \x01(\bR\apolling\x12!\n" +
+	"\fproblem_code\x18\x14 \x01(\tR\vproblemCode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x01\n" +
 	"\vListFailure\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"'\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1f\n" +
+	"\vreason_code\x18\x04 \x01(\tR\n" +
+	"reasonCode\x12\x10\n" +
+	"\x03fix\x18\x05 \x01(\tR\x03fix\x12\x1e\n" +
+	"\n" +
+	"summarized\x18\x06 \x01(\bR\n" +
+	"summarized\"'\n" +
 	"\x11GetAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\xa4\x01\n" +
 	"\x12GetAccountResponse\x124\n" +
 	"\aaccount\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.AccountR\aaccount\x126\n" +
 	"\bfindings\x18\x02 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x12 \n" +
-	"\vdeclaration\x18\x03 \x01(\tR\vdeclaration\"\x8d\x01\n" +
+	"\vdeclaration\x18\x03 \x01(\tR\vdeclaration\"\xae\x01\n" +
 	"\aFinding\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\tR\x05check\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x10\n" +
 	"\x03fix\x18\x04 \x01(\tR\x03fix\x120\n" +
-	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x11\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1f\n" +
+	"\vreason_code\x18\x06 \x01(\tR\n" +
+	"reasonCode\"\x11\n" +
 	"\x0fDiagnoseRequest\"\x96\x02\n" +
 	"\x10DiagnoseResponse\x126\n" +
 	"\bfindings\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.FindingR\bfindings\x12,\n" +
@@ -12263,7 +12453,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\raction_prefix\x18\x06 \x01(\tR\factionPrefix\x12\x16\n" +
 	"\x06failed\x18\a \x01(\bR\x06failed\"L\n" +
 	"\x11ListAuditResponse\x127\n" +
-	"\aentries\x18\x01 \x03(\v2\x1d.fairlead.admin.v1.AuditEntryR\aentries\"\x93\x02\n" +
+	"\aentries\x18\x01 \x03(\v2\x1d.fairlead.admin.v1.AuditEntryR\aentries\"\x87\x03\n" +
 	"\n" +
 	"AuditEntry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
@@ -12276,7 +12466,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x06target\x18\b \x01(\tR\x06target\x12\x16\n" +
 	"\x06detail\x18\t \x01(\tR\x06detail\x12\x18\n" +
 	"\aoutcome\x18\n" +
-	" \x01(\tR\aoutcome\"\x12\n" +
+	" \x01(\tR\aoutcome\x12!\n" +
+	"\foutcome_code\x18\v \x01(\tR\voutcomeCode\x12\x17\n" +
+	"\adry_run\x18\f \x01(\bR\x06dryRun\x12\x17\n" +
+	"\ano_wait\x18\r \x01(\bR\x06noWait\x12\x1d\n" +
+	"\n" +
+	"rollout_id\x18\x0e \x01(\tR\trolloutId\"\x12\n" +
 	"\x10RotateKeyRequest\"B\n" +
 	"\x11RotateKeyResponse\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
@@ -12399,7 +12594,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\tR\aproblem\x1a:\n" +
 	"\fRefusedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x04\n" +
 	"\x0eDynamicAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -12416,7 +12611,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\rR\bfailures\x12\x16\n" +
 	"\x06source\x18\v \x01(\tR\x06source\x124\n" +
 	"\acreated\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x120\n" +
-	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x1a9\n" +
+	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1f\n" +
+	"\vreason_code\x18\x0e \x01(\tR\n" +
+	"reasonCode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xac\x01\n" +
@@ -13058,440 +13255,441 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 180)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 181)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
-	(*GetStatusRequest)(nil),               // 1: fairlead.admin.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),              // 2: fairlead.admin.v1.GetStatusResponse
-	(*Bridge)(nil),                         // 3: fairlead.admin.v1.Bridge
-	(*Session)(nil),                        // 4: fairlead.admin.v1.Session
-	(*ListAgentsRequest)(nil),              // 5: fairlead.admin.v1.ListAgentsRequest
-	(*ListAgentsResponse)(nil),             // 6: fairlead.admin.v1.ListAgentsResponse
-	(*Agent)(nil),                          // 7: fairlead.admin.v1.Agent
-	(*ListAccountsRequest)(nil),            // 8: fairlead.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),           // 9: fairlead.admin.v1.ListAccountsResponse
-	(*Account)(nil),                        // 10: fairlead.admin.v1.Account
-	(*ListFailure)(nil),                    // 11: fairlead.admin.v1.ListFailure
-	(*GetAccountRequest)(nil),              // 12: fairlead.admin.v1.GetAccountRequest
-	(*GetAccountResponse)(nil),             // 13: fairlead.admin.v1.GetAccountResponse
-	(*Finding)(nil),                        // 14: fairlead.admin.v1.Finding
-	(*DiagnoseRequest)(nil),                // 15: fairlead.admin.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),               // 16: fairlead.admin.v1.DiagnoseResponse
-	(*DatabaseLocation)(nil),               // 17: fairlead.admin.v1.DatabaseLocation
-	(*GetSupportRequest)(nil),              // 18: fairlead.admin.v1.GetSupportRequest
-	(*GetSupportResponse)(nil),             // 19: fairlead.admin.v1.GetSupportResponse
-	(*SupportFile)(nil),                    // 20: fairlead.admin.v1.SupportFile
-	(*SetLogLevelRequest)(nil),             // 21: fairlead.admin.v1.SetLogLevelRequest
-	(*SetLogLevelResponse)(nil),            // 22: fairlead.admin.v1.SetLogLevelResponse
-	(*PauseAccountRequest)(nil),            // 23: fairlead.admin.v1.PauseAccountRequest
-	(*PauseAccountResponse)(nil),           // 24: fairlead.admin.v1.PauseAccountResponse
-	(*RemoveAccountRequest)(nil),           // 25: fairlead.admin.v1.RemoveAccountRequest
-	(*RemoveAccountResponse)(nil),          // 26: fairlead.admin.v1.RemoveAccountResponse
-	(*ReleaseAccountRequest)(nil),          // 27: fairlead.admin.v1.ReleaseAccountRequest
-	(*ReleaseAccountResponse)(nil),         // 28: fairlead.admin.v1.ReleaseAccountResponse
-	(*ResumeAccountRequest)(nil),           // 29: fairlead.admin.v1.ResumeAccountRequest
-	(*ResumeAccountResponse)(nil),          // 30: fairlead.admin.v1.ResumeAccountResponse
-	(*AllowReplacementRequest)(nil),        // 31: fairlead.admin.v1.AllowReplacementRequest
-	(*AllowReplacementResponse)(nil),       // 32: fairlead.admin.v1.AllowReplacementResponse
-	(*AccountPermissions)(nil),             // 33: fairlead.admin.v1.AccountPermissions
-	(*ResyncAccountRequest)(nil),           // 34: fairlead.admin.v1.ResyncAccountRequest
-	(*ResyncAccountResponse)(nil),          // 35: fairlead.admin.v1.ResyncAccountResponse
-	(*ResyncedGroup)(nil),                  // 36: fairlead.admin.v1.ResyncedGroup
-	(*CreateTokenRequest)(nil),             // 37: fairlead.admin.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),            // 38: fairlead.admin.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),              // 39: fairlead.admin.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),             // 40: fairlead.admin.v1.ListTokensResponse
-	(*Token)(nil),                          // 41: fairlead.admin.v1.Token
-	(*RevokeTokenRequest)(nil),             // 42: fairlead.admin.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),            // 43: fairlead.admin.v1.RevokeTokenResponse
-	(*ExecuteRequest)(nil),                 // 44: fairlead.admin.v1.ExecuteRequest
-	(*ExecuteResponse)(nil),                // 45: fairlead.admin.v1.ExecuteResponse
-	(*ListAuditRequest)(nil),               // 46: fairlead.admin.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),              // 47: fairlead.admin.v1.ListAuditResponse
-	(*AuditEntry)(nil),                     // 48: fairlead.admin.v1.AuditEntry
-	(*RotateKeyRequest)(nil),               // 49: fairlead.admin.v1.RotateKeyRequest
-	(*RotateKeyResponse)(nil),              // 50: fairlead.admin.v1.RotateKeyResponse
-	(*ReplaceAuthorityRequest)(nil),        // 51: fairlead.admin.v1.ReplaceAuthorityRequest
-	(*ReplaceAuthorityResponse)(nil),       // 52: fairlead.admin.v1.ReplaceAuthorityResponse
-	(*RotationProgress)(nil),               // 53: fairlead.admin.v1.RotationProgress
-	(*ListOperationsRequest)(nil),          // 54: fairlead.admin.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),         // 55: fairlead.admin.v1.ListOperationsResponse
-	(*Operation)(nil),                      // 56: fairlead.admin.v1.Operation
-	(*ListOperationsModesRequest)(nil),     // 57: fairlead.admin.v1.ListOperationsModesRequest
-	(*ListOperationsModesResponse)(nil),    // 58: fairlead.admin.v1.ListOperationsModesResponse
-	(*OperationsMode)(nil),                 // 59: fairlead.admin.v1.OperationsMode
-	(*SetOperationsModeRequest)(nil),       // 60: fairlead.admin.v1.SetOperationsModeRequest
-	(*SetOperationsModeResponse)(nil),      // 61: fairlead.admin.v1.SetOperationsModeResponse
-	(*IssuePluginCertificateRequest)(nil),  // 62: fairlead.admin.v1.IssuePluginCertificateRequest
-	(*IssuePluginCertificateResponse)(nil), // 63: fairlead.admin.v1.IssuePluginCertificateResponse
-	(*ListDynamicAccountsRequest)(nil),     // 64: fairlead.admin.v1.ListDynamicAccountsRequest
-	(*ListDynamicAccountsResponse)(nil),    // 65: fairlead.admin.v1.ListDynamicAccountsResponse
-	(*FoundAccounts)(nil),                  // 66: fairlead.admin.v1.FoundAccounts
-	(*DynamicAccount)(nil),                 // 67: fairlead.admin.v1.DynamicAccount
-	(*PutDynamicAccountsRequest)(nil),      // 68: fairlead.admin.v1.PutDynamicAccountsRequest
-	(*PutDynamicAccountsResponse)(nil),     // 69: fairlead.admin.v1.PutDynamicAccountsResponse
-	(*DynamicResult)(nil),                  // 70: fairlead.admin.v1.DynamicResult
-	(*ChangeDynamicAccountsRequest)(nil),   // 71: fairlead.admin.v1.ChangeDynamicAccountsRequest
-	(*ChangeDynamicAccountsResponse)(nil),  // 72: fairlead.admin.v1.ChangeDynamicAccountsResponse
-	(*DisconnectAgentRequest)(nil),         // 73: fairlead.admin.v1.DisconnectAgentRequest
-	(*DisconnectAgentResponse)(nil),        // 74: fairlead.admin.v1.DisconnectAgentResponse
-	(*MigrationScope)(nil),                 // 75: fairlead.admin.v1.MigrationScope
-	(*MigrationEntry)(nil),                 // 76: fairlead.admin.v1.MigrationEntry
-	(*PlanMigrationRequest)(nil),           // 77: fairlead.admin.v1.PlanMigrationRequest
-	(*PlanMigrationResponse)(nil),          // 78: fairlead.admin.v1.PlanMigrationResponse
-	(*MigrationStep)(nil),                  // 79: fairlead.admin.v1.MigrationStep
-	(*MigrationSecret)(nil),                // 80: fairlead.admin.v1.MigrationSecret
-	(*ApplyMigrationRequest)(nil),          // 81: fairlead.admin.v1.ApplyMigrationRequest
-	(*ApplyMigrationResponse)(nil),         // 82: fairlead.admin.v1.ApplyMigrationResponse
-	(*MigrationResult)(nil),                // 83: fairlead.admin.v1.MigrationResult
-	(*RollbackMigrationRequest)(nil),       // 84: fairlead.admin.v1.RollbackMigrationRequest
-	(*RollbackMigrationResponse)(nil),      // 85: fairlead.admin.v1.RollbackMigrationResponse
-	(*ListWavesRequest)(nil),               // 86: fairlead.admin.v1.ListWavesRequest
-	(*ListWavesResponse)(nil),              // 87: fairlead.admin.v1.ListWavesResponse
-	(*Wave)(nil),                           // 88: fairlead.admin.v1.Wave
-	(*WaveAccount)(nil),                    // 89: fairlead.admin.v1.WaveAccount
-	(*GetActivityRequest)(nil),             // 90: fairlead.admin.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),            // 91: fairlead.admin.v1.GetActivityResponse
-	(*Minute)(nil),                         // 92: fairlead.admin.v1.Minute
-	(*ListApplicationsRequest)(nil),        // 93: fairlead.admin.v1.ListApplicationsRequest
-	(*ListApplicationsResponse)(nil),       // 94: fairlead.admin.v1.ListApplicationsResponse
-	(*Application)(nil),                    // 95: fairlead.admin.v1.Application
-	(*GetApplicationRequest)(nil),          // 96: fairlead.admin.v1.GetApplicationRequest
-	(*GetApplicationResponse)(nil),         // 97: fairlead.admin.v1.GetApplicationResponse
-	(*CachedObject)(nil),                   // 98: fairlead.admin.v1.CachedObject
-	(*InventoryStatus)(nil),                // 99: fairlead.admin.v1.InventoryStatus
-	(*HealthCounts)(nil),                   // 100: fairlead.admin.v1.HealthCounts
-	(*ListApplicationHealthRequest)(nil),   // 101: fairlead.admin.v1.ListApplicationHealthRequest
-	(*ListApplicationHealthResponse)(nil),  // 102: fairlead.admin.v1.ListApplicationHealthResponse
-	(*ApplicationHealth)(nil),              // 103: fairlead.admin.v1.ApplicationHealth
-	(*GetApplicationVersionsRequest)(nil),  // 104: fairlead.admin.v1.GetApplicationVersionsRequest
-	(*GetApplicationVersionsResponse)(nil), // 105: fairlead.admin.v1.GetApplicationVersionsResponse
-	(*VersionGroup)(nil),                   // 106: fairlead.admin.v1.VersionGroup
-	(*SearchResourcesRequest)(nil),         // 107: fairlead.admin.v1.SearchResourcesRequest
-	(*SearchResourcesResponse)(nil),        // 108: fairlead.admin.v1.SearchResourcesResponse
-	(*SearchMatch)(nil),                    // 109: fairlead.admin.v1.SearchMatch
-	(*GetResourceRequest)(nil),             // 110: fairlead.admin.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),            // 111: fairlead.admin.v1.GetResourceResponse
-	(*ResourceContainer)(nil),              // 112: fairlead.admin.v1.ResourceContainer
-	(*ResourceCondition)(nil),              // 113: fairlead.admin.v1.ResourceCondition
-	(*ListFreezesRequest)(nil),             // 114: fairlead.admin.v1.ListFreezesRequest
-	(*ListFreezesResponse)(nil),            // 115: fairlead.admin.v1.ListFreezesResponse
-	(*Freeze)(nil),                         // 116: fairlead.admin.v1.Freeze
-	(*FreezeAccountsRequest)(nil),          // 117: fairlead.admin.v1.FreezeAccountsRequest
-	(*FreezeAccountsResponse)(nil),         // 118: fairlead.admin.v1.FreezeAccountsResponse
-	(*UnfreezeAccountsRequest)(nil),        // 119: fairlead.admin.v1.UnfreezeAccountsRequest
-	(*UnfreezeAccountsResponse)(nil),       // 120: fairlead.admin.v1.UnfreezeAccountsResponse
-	(*ListReceiptsRequest)(nil),            // 121: fairlead.admin.v1.ListReceiptsRequest
-	(*ListReceiptsResponse)(nil),           // 122: fairlead.admin.v1.ListReceiptsResponse
-	(*GetReceiptKeyRequest)(nil),           // 123: fairlead.admin.v1.GetReceiptKeyRequest
-	(*GetReceiptKeyResponse)(nil),          // 124: fairlead.admin.v1.GetReceiptKeyResponse
-	(*ListGroupsRequest)(nil),              // 125: fairlead.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),             // 126: fairlead.admin.v1.ListGroupsResponse
-	(*ListGroupProblemsRequest)(nil),       // 127: fairlead.admin.v1.ListGroupProblemsRequest
-	(*ListGroupProblemsResponse)(nil),      // 128: fairlead.admin.v1.ListGroupProblemsResponse
-	(*GroupProblem)(nil),                   // 129: fairlead.admin.v1.GroupProblem
-	(*RolloutProblem)(nil),                 // 130: fairlead.admin.v1.RolloutProblem
-	(*ListGroupValuesRequest)(nil),         // 131: fairlead.admin.v1.ListGroupValuesRequest
-	(*ListGroupValuesResponse)(nil),        // 132: fairlead.admin.v1.ListGroupValuesResponse
-	(*SetGroupRequest)(nil),                // 133: fairlead.admin.v1.SetGroupRequest
-	(*PreviewGroupRequest)(nil),            // 134: fairlead.admin.v1.PreviewGroupRequest
-	(*PreviewGroupResponse)(nil),           // 135: fairlead.admin.v1.PreviewGroupResponse
-	(*GetGroupDefinitionRequest)(nil),      // 136: fairlead.admin.v1.GetGroupDefinitionRequest
-	(*GetGroupDefinitionResponse)(nil),     // 137: fairlead.admin.v1.GetGroupDefinitionResponse
-	(*SetGroupResponse)(nil),               // 138: fairlead.admin.v1.SetGroupResponse
-	(*DeleteGroupRequest)(nil),             // 139: fairlead.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),            // 140: fairlead.admin.v1.DeleteGroupResponse
-	(*SyncGroupRequest)(nil),               // 141: fairlead.admin.v1.SyncGroupRequest
-	(*SyncGroupResponse)(nil),              // 142: fairlead.admin.v1.SyncGroupResponse
-	(*ListRolloutsRequest)(nil),            // 143: fairlead.admin.v1.ListRolloutsRequest
-	(*ListRolloutsResponse)(nil),           // 144: fairlead.admin.v1.ListRolloutsResponse
-	(*Rollout)(nil),                        // 145: fairlead.admin.v1.Rollout
-	(*Diff)(nil),                           // 146: fairlead.admin.v1.Diff
-	(*DiffManifestsRequest)(nil),           // 147: fairlead.admin.v1.DiffManifestsRequest
-	(*DiffManifestsResponse)(nil),          // 148: fairlead.admin.v1.DiffManifestsResponse
-	(*GetGroupDriftRequest)(nil),           // 149: fairlead.admin.v1.GetGroupDriftRequest
-	(*GetGroupDriftResponse)(nil),          // 150: fairlead.admin.v1.GetGroupDriftResponse
-	(*AbortRolloutsRequest)(nil),           // 151: fairlead.admin.v1.AbortRolloutsRequest
-	(*AbortRolloutsResponse)(nil),          // 152: fairlead.admin.v1.AbortRolloutsResponse
-	(*RollBackRolloutRequest)(nil),         // 153: fairlead.admin.v1.RollBackRolloutRequest
-	(*RollBackRolloutResponse)(nil),        // 154: fairlead.admin.v1.RollBackRolloutResponse
-	(*Rollback)(nil),                       // 155: fairlead.admin.v1.Rollback
-	(*ReleaseGroupsRequest)(nil),           // 156: fairlead.admin.v1.ReleaseGroupsRequest
-	(*ReleaseGroupsResponse)(nil),          // 157: fairlead.admin.v1.ReleaseGroupsResponse
-	(*Group)(nil),                          // 158: fairlead.admin.v1.Group
-	nil,                                    // 159: fairlead.admin.v1.Account.LabelsEntry
-	(*RotationProgress_Client)(nil),        // 160: fairlead.admin.v1.RotationProgress.Client
-	nil,                                    // 161: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	nil,                                    // 162: fairlead.admin.v1.FoundAccounts.RefusedEntry
-	nil,                                    // 163: fairlead.admin.v1.DynamicAccount.LabelsEntry
-	nil,                                    // 164: fairlead.admin.v1.MigrationScope.ZonesEntry
-	nil,                                    // 165: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	(*ListGroupValuesResponse_Value)(nil),  // 166: fairlead.admin.v1.ListGroupValuesResponse.Value
-	nil,                                    // 167: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	(*SyncGroupResponse_Account)(nil),      // 168: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 169: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 170: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 171: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 172: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 173: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 174: fairlead.admin.v1.Diff.Change
-	nil,                                    // 175: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 176: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 177: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 178: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 179: fairlead.admin.v1.Group.Wave
-	nil,                                    // 180: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 181: google.protobuf.Timestamp
+	(*ErrorDetail)(nil),                    // 1: fairlead.admin.v1.ErrorDetail
+	(*GetStatusRequest)(nil),               // 2: fairlead.admin.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),              // 3: fairlead.admin.v1.GetStatusResponse
+	(*Bridge)(nil),                         // 4: fairlead.admin.v1.Bridge
+	(*Session)(nil),                        // 5: fairlead.admin.v1.Session
+	(*ListAgentsRequest)(nil),              // 6: fairlead.admin.v1.ListAgentsRequest
+	(*ListAgentsResponse)(nil),             // 7: fairlead.admin.v1.ListAgentsResponse
+	(*Agent)(nil),                          // 8: fairlead.admin.v1.Agent
+	(*ListAccountsRequest)(nil),            // 9: fairlead.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),           // 10: fairlead.admin.v1.ListAccountsResponse
+	(*Account)(nil),                        // 11: fairlead.admin.v1.Account
+	(*ListFailure)(nil),                    // 12: fairlead.admin.v1.ListFailure
+	(*GetAccountRequest)(nil),              // 13: fairlead.admin.v1.GetAccountRequest
+	(*GetAccountResponse)(nil),             // 14: fairlead.admin.v1.GetAccountResponse
+	(*Finding)(nil),                        // 15: fairlead.admin.v1.Finding
+	(*DiagnoseRequest)(nil),                // 16: fairlead.admin.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),               // 17: fairlead.admin.v1.DiagnoseResponse
+	(*DatabaseLocation)(nil),               // 18: fairlead.admin.v1.DatabaseLocation
+	(*GetSupportRequest)(nil),              // 19: fairlead.admin.v1.GetSupportRequest
+	(*GetSupportResponse)(nil),             // 20: fairlead.admin.v1.GetSupportResponse
+	(*SupportFile)(nil),                    // 21: fairlead.admin.v1.SupportFile
+	(*SetLogLevelRequest)(nil),             // 22: fairlead.admin.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),            // 23: fairlead.admin.v1.SetLogLevelResponse
+	(*PauseAccountRequest)(nil),            // 24: fairlead.admin.v1.PauseAccountRequest
+	(*PauseAccountResponse)(nil),           // 25: fairlead.admin.v1.PauseAccountResponse
+	(*RemoveAccountRequest)(nil),           // 26: fairlead.admin.v1.RemoveAccountRequest
+	(*RemoveAccountResponse)(nil),          // 27: fairlead.admin.v1.RemoveAccountResponse
+	(*ReleaseAccountRequest)(nil),          // 28: fairlead.admin.v1.ReleaseAccountRequest
+	(*ReleaseAccountResponse)(nil),         // 29: fairlead.admin.v1.ReleaseAccountResponse
+	(*ResumeAccountRequest)(nil),           // 30: fairlead.admin.v1.ResumeAccountRequest
+	(*ResumeAccountResponse)(nil),          // 31: fairlead.admin.v1.ResumeAccountResponse
+	(*AllowReplacementRequest)(nil),        // 32: fairlead.admin.v1.AllowReplacementRequest
+	(*AllowReplacementResponse)(nil),       // 33: fairlead.admin.v1.AllowReplacementResponse
+	(*AccountPermissions)(nil),             // 34: fairlead.admin.v1.AccountPermissions
+	(*ResyncAccountRequest)(nil),           // 35: fairlead.admin.v1.ResyncAccountRequest
+	(*ResyncAccountResponse)(nil),          // 36: fairlead.admin.v1.ResyncAccountResponse
+	(*ResyncedGroup)(nil),                  // 37: fairlead.admin.v1.ResyncedGroup
+	(*CreateTokenRequest)(nil),             // 38: fairlead.admin.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),            // 39: fairlead.admin.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),              // 40: fairlead.admin.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),             // 41: fairlead.admin.v1.ListTokensResponse
+	(*Token)(nil),                          // 42: fairlead.admin.v1.Token
+	(*RevokeTokenRequest)(nil),             // 43: fairlead.admin.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),            // 44: fairlead.admin.v1.RevokeTokenResponse
+	(*ExecuteRequest)(nil),                 // 45: fairlead.admin.v1.ExecuteRequest
+	(*ExecuteResponse)(nil),                // 46: fairlead.admin.v1.ExecuteResponse
+	(*ListAuditRequest)(nil),               // 47: fairlead.admin.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),              // 48: fairlead.admin.v1.ListAuditResponse
+	(*AuditEntry)(nil),                     // 49: fairlead.admin.v1.AuditEntry
+	(*RotateKeyRequest)(nil),               // 50: fairlead.admin.v1.RotateKeyRequest
+	(*RotateKeyResponse)(nil),              // 51: fairlead.admin.v1.RotateKeyResponse
+	(*ReplaceAuthorityRequest)(nil),        // 52: fairlead.admin.v1.ReplaceAuthorityRequest
+	(*ReplaceAuthorityResponse)(nil),       // 53: fairlead.admin.v1.ReplaceAuthorityResponse
+	(*RotationProgress)(nil),               // 54: fairlead.admin.v1.RotationProgress
+	(*ListOperationsRequest)(nil),          // 55: fairlead.admin.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),         // 56: fairlead.admin.v1.ListOperationsResponse
+	(*Operation)(nil),                      // 57: fairlead.admin.v1.Operation
+	(*ListOperationsModesRequest)(nil),     // 58: fairlead.admin.v1.ListOperationsModesRequest
+	(*ListOperationsModesResponse)(nil),    // 59: fairlead.admin.v1.ListOperationsModesResponse
+	(*OperationsMode)(nil),                 // 60: fairlead.admin.v1.OperationsMode
+	(*SetOperationsModeRequest)(nil),       // 61: fairlead.admin.v1.SetOperationsModeRequest
+	(*SetOperationsModeResponse)(nil),      // 62: fairlead.admin.v1.SetOperationsModeResponse
+	(*IssuePluginCertificateRequest)(nil),  // 63: fairlead.admin.v1.IssuePluginCertificateRequest
+	(*IssuePluginCertificateResponse)(nil), // 64: fairlead.admin.v1.IssuePluginCertificateResponse
+	(*ListDynamicAccountsRequest)(nil),     // 65: fairlead.admin.v1.ListDynamicAccountsRequest
+	(*ListDynamicAccountsResponse)(nil),    // 66: fairlead.admin.v1.ListDynamicAccountsResponse
+	(*FoundAccounts)(nil),                  // 67: fairlead.admin.v1.FoundAccounts
+	(*DynamicAccount)(nil),                 // 68: fairlead.admin.v1.DynamicAccount
+	(*PutDynamicAccountsRequest)(nil),      // 69: fairlead.admin.v1.PutDynamicAccountsRequest
+	(*PutDynamicAccountsResponse)(nil),     // 70: fairlead.admin.v1.PutDynamicAccountsResponse
+	(*DynamicResult)(nil),                  // 71: fairlead.admin.v1.DynamicResult
+	(*ChangeDynamicAccountsRequest)(nil),   // 72: fairlead.admin.v1.ChangeDynamicAccountsRequest
+	(*ChangeDynamicAccountsResponse)(nil),  // 73: fairlead.admin.v1.ChangeDynamicAccountsResponse
+	(*DisconnectAgentRequest)(nil),         // 74: fairlead.admin.v1.DisconnectAgentRequest
+	(*DisconnectAgentResponse)(nil),        // 75: fairlead.admin.v1.DisconnectAgentResponse
+	(*MigrationScope)(nil),                 // 76: fairlead.admin.v1.MigrationScope
+	(*MigrationEntry)(nil),                 // 77: fairlead.admin.v1.MigrationEntry
+	(*PlanMigrationRequest)(nil),           // 78: fairlead.admin.v1.PlanMigrationRequest
+	(*PlanMigrationResponse)(nil),          // 79: fairlead.admin.v1.PlanMigrationResponse
+	(*MigrationStep)(nil),                  // 80: fairlead.admin.v1.MigrationStep
+	(*MigrationSecret)(nil),                // 81: fairlead.admin.v1.MigrationSecret
+	(*ApplyMigrationRequest)(nil),          // 82: fairlead.admin.v1.ApplyMigrationRequest
+	(*ApplyMigrationResponse)(nil),         // 83: fairlead.admin.v1.ApplyMigrationResponse
+	(*MigrationResult)(nil),                // 84: fairlead.admin.v1.MigrationResult
+	(*RollbackMigrationRequest)(nil),       // 85: fairlead.admin.v1.RollbackMigrationRequest
+	(*RollbackMigrationResponse)(nil),      // 86: fairlead.admin.v1.RollbackMigrationResponse
+	(*ListWavesRequest)(nil),               // 87: fairlead.admin.v1.ListWavesRequest
+	(*ListWavesResponse)(nil),              // 88: fairlead.admin.v1.ListWavesResponse
+	(*Wave)(nil),                           // 89: fairlead.admin.v1.Wave
+	(*WaveAccount)(nil),                    // 90: fairlead.admin.v1.WaveAccount
+	(*GetActivityRequest)(nil),             // 91: fairlead.admin.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),            // 92: fairlead.admin.v1.GetActivityResponse
+	(*Minute)(nil),                         // 93: fairlead.admin.v1.Minute
+	(*ListApplicationsRequest)(nil),        // 94: fairlead.admin.v1.ListApplicationsRequest
+	(*ListApplicationsResponse)(nil),       // 95: fairlead.admin.v1.ListApplicationsResponse
+	(*Application)(nil),                    // 96: fairlead.admin.v1.Application
+	(*GetApplicationRequest)(nil),          // 97: fairlead.admin.v1.GetApplicationRequest
+	(*GetApplicationResponse)(nil),         // 98: fairlead.admin.v1.GetApplicationResponse
+	(*CachedObject)(nil),                   // 99: fairlead.admin.v1.CachedObject
+	(*InventoryStatus)(nil),                // 100: fairlead.admin.v1.InventoryStatus
+	(*HealthCounts)(nil),                   // 101: fairlead.admin.v1.HealthCounts
+	(*ListApplicationHealthRequest)(nil),   // 102: fairlead.admin.v1.ListApplicationHealthRequest
+	(*ListApplicationHealthResponse)(nil),  // 103: fairlead.admin.v1.ListApplicationHealthResponse
+	(*ApplicationHealth)(nil),              // 104: fairlead.admin.v1.ApplicationHealth
+	(*GetApplicationVersionsRequest)(nil),  // 105: fairlead.admin.v1.GetApplicationVersionsRequest
+	(*GetApplicationVersionsResponse)(nil), // 106: fairlead.admin.v1.GetApplicationVersionsResponse
+	(*VersionGroup)(nil),                   // 107: fairlead.admin.v1.VersionGroup
+	(*SearchResourcesRequest)(nil),         // 108: fairlead.admin.v1.SearchResourcesRequest
+	(*SearchResourcesResponse)(nil),        // 109: fairlead.admin.v1.SearchResourcesResponse
+	(*SearchMatch)(nil),                    // 110: fairlead.admin.v1.SearchMatch
+	(*GetResourceRequest)(nil),             // 111: fairlead.admin.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),            // 112: fairlead.admin.v1.GetResourceResponse
+	(*ResourceContainer)(nil),              // 113: fairlead.admin.v1.ResourceContainer
+	(*ResourceCondition)(nil),              // 114: fairlead.admin.v1.ResourceCondition
+	(*ListFreezesRequest)(nil),             // 115: fairlead.admin.v1.ListFreezesRequest
+	(*ListFreezesResponse)(nil),            // 116: fairlead.admin.v1.ListFreezesResponse
+	(*Freeze)(nil),                         // 117: fairlead.admin.v1.Freeze
+	(*FreezeAccountsRequest)(nil),          // 118: fairlead.admin.v1.FreezeAccountsRequest
+	(*FreezeAccountsResponse)(nil),         // 119: fairlead.admin.v1.FreezeAccountsResponse
+	(*UnfreezeAccountsRequest)(nil),        // 120: fairlead.admin.v1.UnfreezeAccountsRequest
+	(*UnfreezeAccountsResponse)(nil),       // 121: fairlead.admin.v1.UnfreezeAccountsResponse
+	(*ListReceiptsRequest)(nil),            // 122: fairlead.admin.v1.ListReceiptsRequest
+	(*ListReceiptsResponse)(nil),           // 123: fairlead.admin.v1.ListReceiptsResponse
+	(*GetReceiptKeyRequest)(nil),           // 124: fairlead.admin.v1.GetReceiptKeyRequest
+	(*GetReceiptKeyResponse)(nil),          // 125: fairlead.admin.v1.GetReceiptKeyResponse
+	(*ListGroupsRequest)(nil),              // 126: fairlead.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),             // 127: fairlead.admin.v1.ListGroupsResponse
+	(*ListGroupProblemsRequest)(nil),       // 128: fairlead.admin.v1.ListGroupProblemsRequest
+	(*ListGroupProblemsResponse)(nil),      // 129: fairlead.admin.v1.ListGroupProblemsResponse
+	(*GroupProblem)(nil),                   // 130: fairlead.admin.v1.GroupProblem
+	(*RolloutProblem)(nil),                 // 131: fairlead.admin.v1.RolloutProblem
+	(*ListGroupValuesRequest)(nil),         // 132: fairlead.admin.v1.ListGroupValuesRequest
+	(*ListGroupValuesResponse)(nil),        // 133: fairlead.admin.v1.ListGroupValuesResponse
+	(*SetGroupRequest)(nil),                // 134: fairlead.admin.v1.SetGroupRequest
+	(*PreviewGroupRequest)(nil),            // 135: fairlead.admin.v1.PreviewGroupRequest
+	(*PreviewGroupResponse)(nil),           // 136: fairlead.admin.v1.PreviewGroupResponse
+	(*GetGroupDefinitionRequest)(nil),      // 137: fairlead.admin.v1.GetGroupDefinitionRequest
+	(*GetGroupDefinitionResponse)(nil),     // 138: fairlead.admin.v1.GetGroupDefinitionResponse
+	(*SetGroupResponse)(nil),               // 139: fairlead.admin.v1.SetGroupResponse
+	(*DeleteGroupRequest)(nil),             // 140: fairlead.admin.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),            // 141: fairlead.admin.v1.DeleteGroupResponse
+	(*SyncGroupRequest)(nil),               // 142: fairlead.admin.v1.SyncGroupRequest
+	(*SyncGroupResponse)(nil),              // 143: fairlead.admin.v1.SyncGroupResponse
+	(*ListRolloutsRequest)(nil),            // 144: fairlead.admin.v1.ListRolloutsRequest
+	(*ListRolloutsResponse)(nil),           // 145: fairlead.admin.v1.ListRolloutsResponse
+	(*Rollout)(nil),                        // 146: fairlead.admin.v1.Rollout
+	(*Diff)(nil),                           // 147: fairlead.admin.v1.Diff
+	(*DiffManifestsRequest)(nil),           // 148: fairlead.admin.v1.DiffManifestsRequest
+	(*DiffManifestsResponse)(nil),          // 149: fairlead.admin.v1.DiffManifestsResponse
+	(*GetGroupDriftRequest)(nil),           // 150: fairlead.admin.v1.GetGroupDriftRequest
+	(*GetGroupDriftResponse)(nil),          // 151: fairlead.admin.v1.GetGroupDriftResponse
+	(*AbortRolloutsRequest)(nil),           // 152: fairlead.admin.v1.AbortRolloutsRequest
+	(*AbortRolloutsResponse)(nil),          // 153: fairlead.admin.v1.AbortRolloutsResponse
+	(*RollBackRolloutRequest)(nil),         // 154: fairlead.admin.v1.RollBackRolloutRequest
+	(*RollBackRolloutResponse)(nil),        // 155: fairlead.admin.v1.RollBackRolloutResponse
+	(*Rollback)(nil),                       // 156: fairlead.admin.v1.Rollback
+	(*ReleaseGroupsRequest)(nil),           // 157: fairlead.admin.v1.ReleaseGroupsRequest
+	(*ReleaseGroupsResponse)(nil),          // 158: fairlead.admin.v1.ReleaseGroupsResponse
+	(*Group)(nil),                          // 159: fairlead.admin.v1.Group
+	nil,                                    // 160: fairlead.admin.v1.Account.LabelsEntry
+	(*RotationProgress_Client)(nil),        // 161: fairlead.admin.v1.RotationProgress.Client
+	nil,                                    // 162: fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	nil,                                    // 163: fairlead.admin.v1.FoundAccounts.RefusedEntry
+	nil,                                    // 164: fairlead.admin.v1.DynamicAccount.LabelsEntry
+	nil,                                    // 165: fairlead.admin.v1.MigrationScope.ZonesEntry
+	nil,                                    // 166: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	(*ListGroupValuesResponse_Value)(nil),  // 167: fairlead.admin.v1.ListGroupValuesResponse.Value
+	nil,                                    // 168: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	(*SyncGroupResponse_Account)(nil),      // 169: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 170: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 171: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 172: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 173: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 174: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 175: fairlead.admin.v1.Diff.Change
+	nil,                                    // 176: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 177: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 178: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 179: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 180: fairlead.admin.v1.Group.Wave
+	nil,                                    // 181: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 182: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	181, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
-	4,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
-	3,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	181, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	181, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
-	7,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	181, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
-	10,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	181, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	181, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
-	14,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
-	116, // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
-	159, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	181, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
-	11,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
-	10,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
-	14,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	181, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	14,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	181, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
-	17,  // 20: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
-	20,  // 21: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
-	33,  // 22: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	36,  // 23: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
-	11,  // 24: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
-	33,  // 25: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
-	41,  // 26: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	181, // 27: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	181, // 28: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	181, // 29: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
-	48,  // 30: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	181, // 31: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
-	53,  // 32: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
-	160, // 33: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	181, // 34: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
-	56,  // 35: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	181, // 36: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	181, // 37: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	181, // 38: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	181, // 39: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	181, // 40: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
-	59,  // 41: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	181, // 42: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
-	161, // 43: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
-	67,  // 44: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
-	66,  // 45: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	181, // 46: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
-	162, // 47: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
-	163, // 48: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	181, // 49: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	181, // 50: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
-	70,  // 51: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	67,  // 52: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
-	70,  // 53: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
-	76,  // 54: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
-	164, // 55: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
-	165, // 56: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
-	75,  // 57: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	79,  // 58: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
-	14,  // 59: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
-	80,  // 60: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
-	75,  // 61: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
-	83,  // 62: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	83,  // 63: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
-	88,  // 64: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	181, // 65: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
-	89,  // 66: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	181, // 67: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
-	92,  // 68: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	181, // 69: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
-	95,  // 70: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
-	98,  // 71: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	181, // 72: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	181, // 73: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	181, // 74: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
-	103, // 75: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
-	99,  // 76: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	100, // 77: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	106, // 78: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
-	100, // 79: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
-	99,  // 80: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	98,  // 81: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
-	98,  // 82: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
-	98,  // 83: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
-	109, // 84: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
-	109, // 85: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
-	99,  // 86: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	98,  // 87: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
-	112, // 88: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
-	113, // 89: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
-	98,  // 90: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
-	99,  // 91: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	181, // 92: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
-	116, // 93: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	181, // 94: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	181, // 95: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	181, // 96: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
-	158, // 97: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
-	129, // 98: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
-	130, // 99: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
-	181, // 100: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
-	166, // 101: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
-	133, // 102: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
-	158, // 103: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
-	181, // 104: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
-	168, // 105: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
-	167, // 106: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	145, // 107: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	181, // 108: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	181, // 109: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	170, // 110: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	171, // 111: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	146, // 112: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	155, // 113: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	172, // 114: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	173, // 115: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	146, // 116: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	146, // 117: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	175, // 118: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	145, // 119: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	176, // 120: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	179, // 121: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	181, // 122: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	178, // 123: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	182, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	5,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
+	4,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
+	182, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	182, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	8,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
+	182, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	11,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
+	182, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	182, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	15,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
+	117, // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
+	160, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
+	182, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	12,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	11,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
+	15,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
+	182, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	15,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
+	182, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	18,  // 20: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
+	21,  // 21: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
+	34,  // 22: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	37,  // 23: fairlead.admin.v1.ResyncAccountResponse.groups:type_name -> fairlead.admin.v1.ResyncedGroup
+	12,  // 24: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
+	34,  // 25: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
+	42,  // 26: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
+	182, // 27: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	182, // 28: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	182, // 29: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	49,  // 30: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
+	182, // 31: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	54,  // 32: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
+	161, // 33: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
+	182, // 34: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	57,  // 35: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
+	182, // 36: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	182, // 37: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	182, // 38: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	182, // 39: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	182, // 40: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	60,  // 41: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
+	182, // 42: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	162, // 43: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
+	68,  // 44: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
+	67,  // 45: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
+	182, // 46: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	163, // 47: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
+	164, // 48: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
+	182, // 49: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	182, // 50: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	71,  // 51: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	68,  // 52: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
+	71,  // 53: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
+	77,  // 54: fairlead.admin.v1.MigrationScope.entries:type_name -> fairlead.admin.v1.MigrationEntry
+	165, // 55: fairlead.admin.v1.MigrationScope.zones:type_name -> fairlead.admin.v1.MigrationScope.ZonesEntry
+	166, // 56: fairlead.admin.v1.MigrationScope.kubeconfigs:type_name -> fairlead.admin.v1.MigrationScope.KubeconfigsEntry
+	76,  // 57: fairlead.admin.v1.PlanMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	80,  // 58: fairlead.admin.v1.PlanMigrationResponse.steps:type_name -> fairlead.admin.v1.MigrationStep
+	15,  // 59: fairlead.admin.v1.PlanMigrationResponse.settings:type_name -> fairlead.admin.v1.Finding
+	81,  // 60: fairlead.admin.v1.MigrationStep.secret:type_name -> fairlead.admin.v1.MigrationSecret
+	76,  // 61: fairlead.admin.v1.ApplyMigrationRequest.scope:type_name -> fairlead.admin.v1.MigrationScope
+	84,  // 62: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	84,  // 63: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
+	89,  // 64: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
+	182, // 65: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	90,  // 66: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
+	182, // 67: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	93,  // 68: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
+	182, // 69: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	96,  // 70: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
+	99,  // 71: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
+	182, // 72: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	182, // 73: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	182, // 74: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
+	104, // 75: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
+	100, // 76: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	101, // 77: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	107, // 78: fairlead.admin.v1.GetApplicationVersionsResponse.groups:type_name -> fairlead.admin.v1.VersionGroup
+	101, // 79: fairlead.admin.v1.GetApplicationVersionsResponse.accounts:type_name -> fairlead.admin.v1.HealthCounts
+	100, // 80: fairlead.admin.v1.GetApplicationVersionsResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	99,  // 81: fairlead.admin.v1.VersionGroup.workloads:type_name -> fairlead.admin.v1.CachedObject
+	99,  // 82: fairlead.admin.v1.SearchResourcesResponse.workloads:type_name -> fairlead.admin.v1.CachedObject
+	99,  // 83: fairlead.admin.v1.SearchResourcesResponse.pods:type_name -> fairlead.admin.v1.CachedObject
+	110, // 84: fairlead.admin.v1.SearchResourcesResponse.namespaces:type_name -> fairlead.admin.v1.SearchMatch
+	110, // 85: fairlead.admin.v1.SearchResourcesResponse.images:type_name -> fairlead.admin.v1.SearchMatch
+	100, // 86: fairlead.admin.v1.SearchResourcesResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	99,  // 87: fairlead.admin.v1.GetResourceResponse.resource:type_name -> fairlead.admin.v1.CachedObject
+	113, // 88: fairlead.admin.v1.GetResourceResponse.containers:type_name -> fairlead.admin.v1.ResourceContainer
+	114, // 89: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
+	99,  // 90: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
+	100, // 91: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
+	182, // 92: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
+	117, // 93: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
+	182, // 94: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	182, // 95: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	182, // 96: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	159, // 97: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
+	130, // 98: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
+	131, // 99: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
+	182, // 100: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	167, // 101: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
+	134, // 102: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
+	159, // 103: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
+	182, // 104: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
+	169, // 105: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	168, // 106: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
+	146, // 107: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	182, // 108: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	182, // 109: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	171, // 110: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	172, // 111: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	147, // 112: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	156, // 113: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	173, // 114: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	174, // 115: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	147, // 116: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	147, // 117: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	176, // 118: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	146, // 119: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	177, // 120: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	180, // 121: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	182, // 122: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	179, // 123: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
 	0,   // 124: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	169, // 125: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	171, // 126: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	173, // 127: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	174, // 128: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	177, // 129: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	181, // 130: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	180, // 131: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	1,   // 132: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	8,   // 133: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	12,  // 134: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	5,   // 135: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	25,  // 136: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	27,  // 137: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	23,  // 138: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	29,  // 139: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	31,  // 140: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
-	34,  // 141: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	37,  // 142: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	39,  // 143: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	42,  // 144: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	44,  // 145: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	46,  // 146: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	49,  // 147: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	51,  // 148: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	54,  // 149: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	57,  // 150: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	64,  // 151: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	68,  // 152: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	71,  // 153: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	77,  // 154: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	81,  // 155: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	84,  // 156: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	86,  // 157: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	73,  // 158: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	60,  // 159: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	62,  // 160: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	15,  // 161: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	18,  // 162: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	21,  // 163: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	90,  // 164: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	93,  // 165: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	96,  // 166: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	101, // 167: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
-	104, // 168: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
-	107, // 169: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
-	110, // 170: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
-	114, // 171: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	117, // 172: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	119, // 173: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	121, // 174: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	123, // 175: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	125, // 176: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	127, // 177: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
-	131, // 178: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	156, // 179: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	133, // 180: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	134, // 181: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
-	136, // 182: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
-	139, // 183: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	141, // 184: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	147, // 185: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	149, // 186: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	143, // 187: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	151, // 188: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	153, // 189: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	2,   // 190: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	9,   // 191: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	13,  // 192: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	6,   // 193: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	26,  // 194: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	28,  // 195: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	24,  // 196: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	30,  // 197: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	32,  // 198: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
-	35,  // 199: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	38,  // 200: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	40,  // 201: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	43,  // 202: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	45,  // 203: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	47,  // 204: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	50,  // 205: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	52,  // 206: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	55,  // 207: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	58,  // 208: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	65,  // 209: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	69,  // 210: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	72,  // 211: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	78,  // 212: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	82,  // 213: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	85,  // 214: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	87,  // 215: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	74,  // 216: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	61,  // 217: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	63,  // 218: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	16,  // 219: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	19,  // 220: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	22,  // 221: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	91,  // 222: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	94,  // 223: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	97,  // 224: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	102, // 225: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
-	105, // 226: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
-	108, // 227: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
-	111, // 228: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
-	115, // 229: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	118, // 230: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	120, // 231: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	122, // 232: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	124, // 233: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	126, // 234: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	128, // 235: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
-	132, // 236: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	157, // 237: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	138, // 238: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	135, // 239: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
-	137, // 240: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
-	140, // 241: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	142, // 242: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	148, // 243: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	150, // 244: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	144, // 245: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	152, // 246: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	154, // 247: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	170, // 125: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	172, // 126: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	174, // 127: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	175, // 128: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	178, // 129: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	182, // 130: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	181, // 131: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	2,   // 132: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	9,   // 133: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	13,  // 134: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	6,   // 135: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	26,  // 136: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	28,  // 137: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	24,  // 138: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	30,  // 139: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	32,  // 140: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
+	35,  // 141: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	38,  // 142: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	40,  // 143: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	43,  // 144: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	45,  // 145: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	47,  // 146: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	50,  // 147: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	52,  // 148: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	55,  // 149: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	58,  // 150: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	65,  // 151: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	69,  // 152: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	72,  // 153: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	78,  // 154: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	82,  // 155: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	85,  // 156: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	87,  // 157: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	74,  // 158: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	61,  // 159: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	63,  // 160: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	16,  // 161: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	19,  // 162: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	22,  // 163: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	91,  // 164: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	94,  // 165: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	97,  // 166: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	102, // 167: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
+	105, // 168: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
+	108, // 169: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
+	111, // 170: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
+	115, // 171: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	118, // 172: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	120, // 173: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	122, // 174: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	124, // 175: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	126, // 176: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	128, // 177: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	132, // 178: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	157, // 179: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	134, // 180: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	135, // 181: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
+	137, // 182: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
+	140, // 183: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	142, // 184: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	148, // 185: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	150, // 186: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	144, // 187: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	152, // 188: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	154, // 189: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	3,   // 190: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	10,  // 191: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	14,  // 192: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	7,   // 193: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	27,  // 194: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	29,  // 195: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	25,  // 196: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	31,  // 197: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	33,  // 198: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
+	36,  // 199: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	39,  // 200: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	41,  // 201: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	44,  // 202: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	46,  // 203: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	48,  // 204: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	51,  // 205: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	53,  // 206: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	56,  // 207: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	59,  // 208: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	66,  // 209: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	70,  // 210: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	73,  // 211: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	79,  // 212: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	83,  // 213: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	86,  // 214: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	88,  // 215: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	75,  // 216: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	62,  // 217: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	64,  // 218: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	17,  // 219: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	20,  // 220: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	23,  // 221: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	92,  // 222: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	95,  // 223: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	98,  // 224: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	103, // 225: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
+	106, // 226: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
+	109, // 227: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
+	112, // 228: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
+	116, // 229: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	119, // 230: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	121, // 231: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	123, // 232: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	125, // 233: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	127, // 234: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	129, // 235: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	133, // 236: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	158, // 237: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	139, // 238: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	136, // 239: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
+	138, // 240: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
+	141, // 241: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	143, // 242: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	149, // 243: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	151, // 244: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	145, // 245: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	153, // 246: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	155, // 247: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
 	190, // [190:248] is the sub-list for method output_type
 	132, // [132:190] is the sub-list for method input_type
 	132, // [132:132] is the sub-list for extension type_name
@@ -13504,7 +13702,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 	if File_fairlead_admin_v1_admin_proto != nil {
 		return
 	}
-	file_fairlead_admin_v1_admin_proto_msgTypes[44].OneofWrappers = []any{
+	file_fairlead_admin_v1_admin_proto_msgTypes[45].OneofWrappers = []any{
 		(*ExecuteResponse_Stdout)(nil),
 		(*ExecuteResponse_Stderr)(nil),
 		(*ExecuteResponse_ExitCode)(nil),
@@ -13515,7 +13713,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   180,
+			NumMessages:   181,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

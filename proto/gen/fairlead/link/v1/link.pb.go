@@ -1682,7 +1682,9 @@ type Facts struct {
 	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The resources that the agent should cache but cannot list or watch, sorted. The problem field summarizes them for
 	// older bridges if they make the account degraded.
-	ListFailures  []*ListFailure `protobuf:"bytes,6,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
+	ListFailures []*ListFailure `protobuf:"bytes,6,rep,name=list_failures,json=listFailures,proto3" json:"list_failures,omitempty"`
+	// The reason code of the first problem, such as "Unauthorized". Agents of 0.3.0 and earlier send no reason codes.
+	ProblemCode   string `protobuf:"bytes,7,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1759,6 +1761,13 @@ func (x *Facts) GetListFailures() []*ListFailure {
 	return nil
 }
 
+func (x *Facts) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
+	}
+	return ""
+}
+
 // ListFailure identifies resources whose cached rows may be out of date.
 type ListFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1767,7 +1776,13 @@ type ListFailure struct {
 	// Empty for every namespace.
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// The cause and the fix.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The reason code, such as "Forbidden".
+	ReasonCode string `protobuf:"bytes,4,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	// The fix alone. If it is set, the reason field ends with "; " and this text.
+	Fix string `protobuf:"bytes,5,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The account's problem describes this failure too.
+	Summarized    bool `protobuf:"varint,6,opt,name=summarized,proto3" json:"summarized,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1821,6 +1836,27 @@ func (x *ListFailure) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ListFailure) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *ListFailure) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *ListFailure) GetSummarized() bool {
+	if x != nil {
+		return x.Summarized
+	}
+	return false
 }
 
 // Compared reports comparison results that the bridge cannot know. After an Attached that continues, it has the results
@@ -2567,7 +2603,9 @@ type Assigned struct {
 	Account  string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// A human-readable reason that contains no credentials.
-	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The reason code of the problem, such as "Unreachable".
+	ProblemCode   string `protobuf:"bytes,4,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2619,6 +2657,13 @@ func (x *Assigned) GetRevision() uint64 {
 func (x *Assigned) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *Assigned) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
 	}
 	return ""
 }
@@ -5100,8 +5145,10 @@ type Failure struct {
 	// With CAUSE_UNKNOWN_KIND: the kind may exist after all, because discovery failed for its API group. Agents of version
 	// 0.2.0 or earlier never set this field.
 	DiscoveryFailed bool `protobuf:"varint,6,opt,name=discovery_failed,json=discoveryFailed,proto3" json:"discovery_failed,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// With CAUSE_CLIENT: "UnsupportedOperation" if the agent is too old for the operation. Otherwise empty.
+	ReasonCode    string `protobuf:"bytes,7,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Failure) Reset() {
@@ -5174,6 +5221,13 @@ func (x *Failure) GetDiscoveryFailed() bool {
 		return x.DiscoveryFailed
 	}
 	return false
+}
+
+func (x *Failure) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
 }
 
 // Operation is one typed action on an account's cluster. It mirrors the command lines of Clouddriver's
@@ -6858,7 +6912,7 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x15max_entries_per_agent\x18\x02 \x01(\rR\x12maxEntriesPerAgent\"[\n" +
 	"\bAccounts\x125\n" +
 	"\baccounts\x18\x01 \x03(\v2\x19.fairlead.link.v1.AccountR\baccounts\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\"\x93\x02\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\xb6\x02\n" +
 	"\x05Facts\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1e\n" +
 	"\n" +
@@ -6867,11 +6921,18 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\x10custom_resources\x18\x03 \x03(\v2 .fairlead.link.v1.CustomResourceR\x0fcustomResources\x12%\n" +
 	"\x0eserver_version\x18\x04 \x01(\tR\rserverVersion\x12\x18\n" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\x12B\n" +
-	"\rlist_failures\x18\x06 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\flistFailures\"W\n" +
+	"\rlist_failures\x18\x06 \x03(\v2\x1d.fairlead.link.v1.ListFailureR\flistFailures\x12!\n" +
+	"\fproblem_code\x18\a \x01(\tR\vproblemCode\"\xaa\x01\n" +
 	"\vListFailure\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x98\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1f\n" +
+	"\vreason_code\x18\x04 \x01(\tR\n" +
+	"reasonCode\x12\x10\n" +
+	"\x03fix\x18\x05 \x01(\tR\x03fix\x12\x1e\n" +
+	"\n" +
+	"summarized\x18\x06 \x01(\bR\n" +
+	"summarized\"\x98\x01\n" +
 	"\bCompared\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
@@ -6937,11 +6998,12 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"definition\x12\x1e\n" +
 	"\n" +
 	"kubeconfig\x18\x04 \x01(\fR\n" +
-	"kubeconfig\"Z\n" +
+	"kubeconfig\"}\n" +
 	"\bAssigned\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"$\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12!\n" +
+	"\fproblem_code\x18\x04 \x01(\tR\vproblemCode\"$\n" +
 	"\bWithdraw\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\"X\n" +
 	"\bAttached\x12\x18\n" +
@@ -7141,14 +7203,16 @@ const file_fairlead_link_v1_link_proto_rawDesc = "" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04verb\x18\x04 \x01(\tR\x04verb\"\xbe\x02\n" +
+	"\x04verb\x18\x04 \x01(\tR\x04verb\"\xdf\x02\n" +
 	"\aFailure\x125\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\x1f.fairlead.link.v1.Failure.CauseR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04code\x18\x04 \x01(\rR\x04code\x12\x18\n" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12)\n" +
-	"\x10discovery_failed\x18\x06 \x01(\bR\x0fdiscoveryFailed\"q\n" +
+	"\x10discovery_failed\x18\x06 \x01(\bR\x0fdiscoveryFailed\x12\x1f\n" +
+	"\vreason_code\x18\a \x01(\tR\n" +
+	"reasonCode\"q\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCAUSE_SERVER\x10\x01\x12\x16\n" +
