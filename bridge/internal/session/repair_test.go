@@ -87,9 +87,12 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 			"CREATE SCHEMA IF NOT EXISTS "+to))
 		for _, table := range d.QueryStrings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = ?",
 			from) {
-			// The agent keeps writing, so the backup must replace rows that were written after the TRUNCATE.
+			// The agent keeps writing, so the backup must replace rows that were written after the TRUNCATE. MySQL
+			// could abort the copy in a deadlock with those writes, so lock the tables, as mysqldump does.
 			d.Exec(t, fmt.Sprintf(d.Pick(
-				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s LIKE %[1]s.%[3]s; TRUNCATE %[2]s.%[3]s; REPLACE INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s",
+				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s LIKE %[1]s.%[3]s; TRUNCATE %[2]s.%[3]s; "+
+					"LOCK TABLES %[1]s.%[3]s READ, %[2]s.%[3]s WRITE; "+
+					"REPLACE INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s; UNLOCK TABLES",
 				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s (LIKE %[1]s.%[3]s); TRUNCATE %[2]s.%[3]s; INSERT INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s"), from, to, table))
 		}
 	}
@@ -113,12 +116,18 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	w.waitFor("the late account's session is stored", func() bool {
 		return d.CountRows(t, "fairlead_session", "account = 'late'") == 1
 	})
-	before := m.lastEpoch()
+	// In an hour, the registry would have polled the changed accounts. Looking up an unknown account forces a poll.
+	w.registry.Find(t.Context(), "unknown")
+	before, lateBefore := m.lastEpoch(), late.lastEpoch()
 
 	dump(backup, live)
 	w.waitFor("the agent has a fence again", func() bool {
 		n := fenceEpoch(t, d, "a")
 		return n > before && n == m.lastEpoch()
+	})
+	w.waitFor("the late agent has a fence again", func() bool {
+		epoch := late.lastEpoch()
+		return epoch > lateBefore && d.CountRows(t, "fairlead_fence", "account = 'late' AND epoch = ?", epoch) == 1
 	})
 	m.waitForSync("after the restore")
 	late.waitForSync("after the restore")

@@ -61,11 +61,17 @@ func (s *Store) FindClouddriverAccount(ctx context.Context, name string) (a Clou
 	return a, "", fmt.Errorf("account %q in Clouddriver's storage: %w", name, err)
 }
 
-// IsCachedByClouddriver reports whether a cache table has rows of a Kubernetes account that no agent has ever attached.
-// It uses the index on the column "agent".
+// agentApplicationPattern matches the body of an application's row that an agent wrote: the name is its only attribute.
+// Clouddriver always adds the attribute cacheExpiry, which is a number.
+const agentApplicationPattern = `{"attributes":{"name":"%"},"id":%`
+
+// IsCachedByClouddriver reports whether the application table has rows that Clouddriver wrote for a Kubernetes account
+// that no agent has ever attached. It ignores the rows of agents, which can outlast their fence when the database is
+// restored. It uses the index on the column "agent".
 func (s *Store) IsCachedByClouddriver(ctx context.Context, table, name string) (cached bool, err error) {
-	err = s.db.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM `+quoteIdentifier(table)+` WHERE agent LIKE ?)
- AND NOT EXISTS (SELECT 1 FROM fairlead_fence WHERE account = ?)`, likePrefix(name+"/Kubernetes"), name).Scan(&cached)
+	err = s.db.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM `+quoteIdentifier(table)+`
+ WHERE agent LIKE ? AND COALESCE(body, '') NOT LIKE ?) AND NOT EXISTS (SELECT 1 FROM fairlead_fence WHERE account = ?)`,
+		likePrefix(name+"/Kubernetes"), agentApplicationPattern, name).Scan(&cached)
 	if err != nil && !IsNoTable(err) {
 		return false, fmt.Errorf("cannot find the rows of account %q in %s: %w", name, table, err)
 	}

@@ -9,4 +9,5 @@
 //     that Clouddriver loaded the account while the name was free. An agent cannot request one.
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - The reported accounts stay known while Clouddriver is down.
+//   - The rows that an agent cached are no evidence of a built-in account, even after a database restore.
 package builtin
