@@ -3,12 +3,14 @@ package group
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/truncate"
 )
 
 // noopEncrypter is an Encrypter that stores plaintext.
@@ -29,8 +31,8 @@ const (
 	ambiguousCommit
 )
 
-// fakeDatabase holds the tables of the journal and the desired state. The fixture's mutex guards it. The real queries
-// are tested in package store.
+// fakeDatabase holds the tables of the journal and the desired state. The fixture's mutex guards it.
+// TestRolloutJournal_FakeMatchesStore compares its queries with the real queries.
 type fakeDatabase struct {
 	journal map[string]*journalRow
 	parts   map[string][]store.LegacyMemberResult
@@ -73,12 +75,21 @@ func (b *fakeBridge) query(ctx context.Context, name string, run func()) error {
 	return b.crashErr()
 }
 
+// fitColumns truncates text to the width of its column.
+func fitColumns(r store.Rollout) store.Rollout {
+	r.Verb, r.Target = truncate.Text(r.Verb, 32), truncate.Text(r.Target, 512)
+	r.User, r.Bridge = truncate.Text(r.User, 255), truncate.Text(r.Bridge, 190)
+	r.PipelineExecutionID, r.TaskID = truncate.Text(r.PipelineExecutionID, 64), truncate.Text(r.TaskID, 64)
+	r.ExecutionHeader = store.TruncateExecutionHeader(r.ExecutionHeader)
+	return r
+}
+
 func (b *fakeBridge) CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error {
 	return b.query(ctx, "Begin", func() {
 		if b.journal[c.ID] == nil {
 			c.StartedAt, c.EncryptedOutput = time.Now().Add(-c.Age).UnixMilli(), nil
-			c.ExecutionHeader = store.TruncateExecutionHeader(c.ExecutionHeader)
-			b.journal[c.ID] = &journalRow{Rollout: c, updatedAt: time.Now()}
+			c.SaveSequence, c.StopReason = 0, ""
+			b.journal[c.ID] = &journalRow{Rollout: fitColumns(c), updatedAt: time.Now()}
 		}
 		b.journal[c.ID].objects = append(b.journal[c.ID].objects, objects...)
 	})
@@ -97,6 +108,10 @@ func (b *fakeBridge) update(ctx context.Context, name, id, owner string, change 
 
 func (b *fakeBridge) SaveRollout(ctx context.Context, c store.Rollout) (bool, error) {
 	return b.update(ctx, "Save", c.ID, c.Owner, func(r *journalRow) bool {
+		if c.SaveSequence < r.SaveSequence {
+			return false
+		}
+		r.SaveSequence = c.SaveSequence
 		if r.State, r.StartedWaveCount, r.Plan, r.EncryptedDetail = c.State, c.StartedWaveCount, c.Plan,
 			c.EncryptedDetail; c.EncryptedOutput != nil {
 			r.EncryptedOutput = c.EncryptedOutput
@@ -122,19 +137,24 @@ func (b *fakeBridge) TakeOverRollout(ctx context.Context, id, before, owner, nam
 func (b *fakeBridge) StopRollout(ctx context.Context, id, reason string) error {
 	return b.query(ctx, "Stop", func() {
 		if r := b.journal[id]; r != nil && r.isUnfinished() {
-			r.StopReason = cmp.Or(r.StopReason, reason)
+			r.StopReason = cmp.Or(r.StopReason, truncate.Text(reason, 512))
 		}
 	})
 }
 
 func (b *fakeBridge) RolloutSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
+	var notFound error
 	err = b.query(ctx, "Signals", func() {
+		if b.journal[id] == nil {
+			notFound = sql.ErrNoRows
+			return
+		}
 		s.StopReason = b.journal[id].StopReason
 		if at, polled := b.polls[b.journal[id].TaskID]; polled {
 			s.TaskWasPolled, s.TimeSinceLastPoll = true, time.Since(at)
 		}
 	})
-	return s, err
+	return s, cmp.Or(err, notFound)
 }
 
 func (b *fakeBridge) RecordTaskPolls(ctx context.Context, tasks []string) error {
@@ -145,8 +165,28 @@ func (b *fakeBridge) RecordTaskPolls(ctx context.Context, tasks []string) error 
 	})
 }
 
-// rows returns the matching rollouts, newest first.
+// rows is like rowsWithDetail, but also omits the detail.
 func (b *fakeBridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.Rollout, error) {
+	list, err := b.rowsWithDetail(ctx, name, matches)
+	for i := range list {
+		list[i].EncryptedDetail = nil
+	}
+	return list, err
+}
+
+// rowsWithDetail is like wholeRows, but omits the command and the output.
+func (b *fakeBridge) rowsWithDetail(ctx context.Context, name string,
+	matches func(*journalRow) bool) ([]store.Rollout, error) {
+	list, err := b.wholeRows(ctx, name, matches)
+	for i := range list {
+		list[i].EncryptedCommand, list[i].EncryptedOutput = nil, nil
+	}
+	return list, err
+}
+
+// wholeRows returns the matching rollouts, newest first.
+func (b *fakeBridge) wholeRows(ctx context.Context, name string,
+	matches func(*journalRow) bool) ([]store.Rollout, error) {
 	var list []store.Rollout
 	err := b.query(ctx, name, func() {
 		for _, r := range b.journal {
@@ -166,7 +206,7 @@ func (b *fakeBridge) rows(ctx context.Context, name string, matches func(*journa
 }
 
 func (b *fakeBridge) FindRollout(ctx context.Context, id string) ([]store.Rollout, error) {
-	return b.rows(ctx, "Find", func(r *journalRow) bool { return r.ID == id })
+	return b.wholeRows(ctx, "Find", func(r *journalRow) bool { return r.ID == id })
 }
 
 func (b *fakeBridge) RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error) {
@@ -182,21 +222,22 @@ func (b *fakeBridge) RunningRollouts(ctx context.Context, group string) ([]store
 
 func (b *fakeBridge) PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Pipeline", func(r *journalRow) bool {
-		return r.Group == group && r.PipelineExecutionID == pipeline
+		return r.Group == group && r.PipelineExecutionID == truncate.Text(pipeline, 64)
 	})
 }
 
-func (b *fakeBridge) RolloutsOfObject(ctx context.Context, group, object string, _ int) ([]store.Rollout, error) {
-	return b.rows(ctx, "Object", func(r *journalRow) bool {
+func (b *fakeBridge) RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error) {
+	list, err := b.rowsWithDetail(ctx, "Object", func(r *journalRow) bool {
 		return (group == "" || r.Group == group) && slices.Contains(r.objects, object)
 	})
+	return list[:min(limit, len(list))], err
 }
 
 func (b *fakeBridge) ConcurrentRollouts(ctx context.Context, objects []string,
-	timeoutCtx time.Duration) ([]store.Rollout, error) {
-	return b.rows(ctx, "Concurrent", func(r *journalRow) bool {
+	window time.Duration) ([]store.Rollout, error) {
+	return b.rowsWithDetail(ctx, "Concurrent", func(r *journalRow) bool {
 		concurrent := r.State == "running" || r.State == stateInterrupted && r.StopReason == "" ||
-			!r.isUnfinished() && r.State != "refused" && time.Since(r.updatedAt) <= timeoutCtx
+			!r.isUnfinished() && r.State != "refused" && time.Since(r.updatedAt) <= window
 		return concurrent && slices.ContainsFunc(objects, func(o string) bool { return slices.Contains(r.objects, o) })
 	})
 }
@@ -215,14 +256,14 @@ func (b *fakeBridge) LegacyMemberResults(ctx context.Context, id string) (parts 
 func (*fakeBridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }
 
 func (b *fakeBridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
-	o.AppliedAt = time.Now().UnixMilli()
+	o.AppliedAt, o.Replicas, o.UntrackedChangeCount = time.Now().UnixMilli(), nil, 0
 	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
 }
 
 func (b *fakeBridge) AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error {
 	return b.query(ctx, "Outdate", func() {
 		key := [2]string{o.Group, o.Object}
-		o.UntrackedChangeCount = 1
+		o.Replicas, o.UntrackedChangeCount = nil, 1
 		if existing, found := b.desired[key]; found {
 			o = existing
 		}
@@ -262,13 +303,16 @@ func (b *fakeBridge) DeleteGroupObject(ctx context.Context, group, object string
 	return b.query(ctx, "Delete", func() { delete(b.desired, [2]string{group, object}) })
 }
 
-func (b *fakeBridge) GroupObjects(ctx context.Context, group string, _ int) (list []store.GroupObject, err error) {
+func (b *fakeBridge) GroupObjects(ctx context.Context, group string, limit int) (list []store.GroupObject, err error) {
 	err = b.query(ctx, "Objects", func() {
 		list = slices.SortedFunc(maps.Values(b.desired), func(a, b store.GroupObject) int {
-			return cmp.Or(cmp.Compare(a.AppliedAt, b.AppliedAt), cmp.Compare(a.Object, b.Object))
+			return cmp.Or(cmp.Compare(b.AppliedAt, a.AppliedAt), cmp.Compare(a.Object, b.Object))
 		})
 	})
-	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group }), err
+	list = slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group })
+	list = list[:min(limit, len(list))]
+	slices.SortStableFunc(list, func(a, b store.GroupObject) int { return cmp.Compare(a.AppliedAt, b.AppliedAt) })
+	return list, err
 }
 
 func (*fakeBridge) PruneGroupObjects(context.Context, time.Duration, int, ...string) error {

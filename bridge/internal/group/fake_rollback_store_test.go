@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -14,8 +15,11 @@ import (
 func (b *fakeBridge) PutPreviousStates(ctx context.Context, states []store.PreviousState) error {
 	return b.query(ctx, "PutPrevious", func() {
 		for _, p := range states {
-			if existing, found := b.previous[p.SecretName()]; !found || existing.Writer == p.Writer {
+			if existing, found := b.previous[p.SecretName()]; !found {
 				b.previous[p.SecretName()] = p
+			} else if existing.Writer == p.Writer {
+				existing.Encrypted = p.Encrypted
+				b.previous[p.SecretName()] = existing
 			}
 		}
 	})
@@ -26,6 +30,7 @@ func (b *fakeBridge) PreviousStates(ctx context.Context, id, account string) (li
 		for _, part := range []store.StatePart{store.BeforeChange, store.AfterChange} {
 			if p, found := b.previous[store.PreviousState{RolloutID: id, Account: account,
 				Part: part}.SecretName()]; found {
+				p.Writer, p.RollbackPending = "", false
 				list = append(list, p)
 			}
 		}
@@ -38,10 +43,15 @@ func (*fakeBridge) PrunePreviousStates(context.Context, time.Duration, time.Dura
 }
 
 func (b *fakeBridge) PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]store.Rollout, error) {
-	return b.rows(ctx, "Pending", func(r *journalRow) bool {
-		return r.State != "running" && (needsRollback(r.Rollout) || time.Since(r.updatedAt) > successDelay) &&
+	list, err := b.rows(ctx, "Pending", func(r *journalRow) bool {
+		hasFailed := r.State == "stopped" || r.State == "interrupted"
+		return r.State != "running" && (hasFailed || time.Since(r.updatedAt) > successDelay) &&
 			b.previous[store.PreviousState{RolloutID: r.ID}.SecretName()].RollbackPending
 	})
+	for i, r := range list {
+		list[i] = store.Rollout{ID: r.ID, Group: r.Group, State: r.State}
+	}
+	return list, err
 }
 
 func (b *fakeBridge) ClearPendingRollback(ctx context.Context, id string) error {
@@ -75,14 +85,16 @@ func (b *fakeBridge) ConcurrentRolloutsPage(ctx context.Context, objects []strin
 
 func (b *fakeBridge) ReopenRollback(ctx context.Context, c store.Rollout, previousOwner string) (bool, error) {
 	return b.update(ctx, "Reopen", c.ID, previousOwner, func(r *journalRow) bool {
-		c.StartedAt = r.StartedAt
-		r.Rollout = c
+		c = fitColumns(c)
+		r.State, r.StopReason, r.SaveSequence = "running", "", 0
+		r.Owner, r.Bridge, r.User, r.ExecutionHeader = c.Owner, c.Bridge, c.User, c.ExecutionHeader
+		r.Plan, r.EncryptedDetail = c.Plan, c.EncryptedDetail
 		return true
 	})
 }
 
 func (b *fakeBridge) FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error) {
-	list, err := b.GroupObjects(ctx, group, 0)
+	list, err := b.GroupObjects(ctx, group, math.MaxInt)
 	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return !slices.Contains(keys, o.Object) }), err
 }
 

@@ -174,7 +174,10 @@ func mysqlStep() Step {
 	return Step{
 		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},
 		Test: &GoTest{
-			Packages: []string{"./bridge/internal/store", "./bridge/internal/cache", "./integration/mainjob"},
+			Packages: []string{
+				"./bridge/internal/store", "./bridge/internal/cache", "./bridge/internal/group",
+				"./integration/mainjob",
+			},
 		},
 	}
 }
@@ -185,7 +188,7 @@ func postgresGateStep() Step {
 	return Step{
 		Name: "postgres", Env: []string{"FAIRLEAD_TEST_DATABASE=postgres"},
 		Test: &GoTest{
-			Packages: []string{"./integration/mainjob", "./bridge/internal/store"},
+			Packages: []string{"./integration/mainjob", "./bridge/internal/store", "./bridge/internal/group"},
 			Run:      "^Test(Store_WithRealServer$|(RolloutJournal|Scrub|PutAccount|ConflictingCachedNames|MainJob)_)",
 		},
 	}
@@ -208,7 +211,7 @@ func postgresSteps() []Step {
 			"./bridge/internal/session/directory", "./bridge/internal/accounts", "./bridge/internal/accounts/dynamic",
 			"./bridge/internal/accounts/rejected", "./bridge/internal/accounts/scan", "./bridge/internal/identity",
 			"./bridge/internal/api/viewsapi", "./bridge/internal/operations", "./integration/mainjob",
-			"./integration/restart",
+			"./integration/restart", "./bridge/internal/group",
 		}}),
 		// These commands depend on the inventory index, the rollout journal and Armory's tables.
 		step("postgres-cli", GoTest{
