@@ -83,8 +83,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		CloseAgentSessions:    agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.GroupsHandler{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry,
-		Syncs: b.groupSyncs}
+	groups := &groupapi.GroupsHandler{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupRegistry}
 	freezeAPI := &operationsapi.FreezeHandler{
 		Freezes:            b.freezes,
 		RegisteredAccounts: catalog.RegistryWithGroups{Registry: b.accountRegistry, Groups: b.groups}.List,
@@ -160,7 +159,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		OIDC:           b.trustManager.UserAuthenticator(),
 		CLILogin:       b.cfg.Admin.CLILoginSettings(),
 		Audit:          audit,
-		Fleet:          identity.Fleet{Accounts: b.accountDeclarations, Groups: b.groups.Visibilities},
+		Fleet:          identity.Fleet{Accounts: b.accountDeclarations, Groups: b.groups.Directory.Visibilities},
 		Probes: admin.Probes{
 			StartedAt:      b.startedAt,
 			StartupTimeout: b.startupTimeout(),

@@ -79,7 +79,6 @@ type Bridge struct {
 	freezes          *operations.Freezes
 	countingRunner   *operations.CountingRunner
 	groups           *group.Groups
-	groupSyncs       *group.BackgroundSyncs
 	circuitBreaker   *group.CircuitBreaker
 	// groupRegistry holds the group definitions.
 	groupRegistry  *group.Registry

@@ -17,16 +17,40 @@ func (b *Bridge) buildGroups() {
 		b.log)
 	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
-	b.groupSyncs = group.NewBackgroundSyncs(b.groups)
 }
 
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Accounts: catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
-		Runner:   b.countingRunner,
-		Specs:    b.groupRegistry.Specs,
-		Breaker:  b.circuitBreaker,
+		Directory: &group.Directory{
+			Accounts: catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
+			Specs:    b.groupRegistry.Specs,
+			IsBuiltInName: func(name string) bool {
+				return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})
+			},
+		},
+		Members: group.PoolOptions{
+			Runner: b.countingRunner,
+			AgentProcessIDs: func(account string) (processes []string) {
+				for _, s := range slices.Concat(b.directory.LocalSessions(account),
+					b.directory.RemoteSessions(account)) {
+					processes = append(processes, s.InstanceID)
+				}
+				slices.Sort(processes)
+				return slices.Compact(processes)
+			},
+			AgentCapabilities: func(account string) (levels []link.Capability) {
+				for _, s := range slices.Concat(b.directory.LocalSessions(account),
+					b.directory.RemoteSessions(account)) {
+					levels = append(levels, link.Capability(s.Capability))
+				}
+				return levels
+			},
+			MaxOperations: func(account string) uint32 {
+				return b.policies.ForAccount(account).Settings.GetOperationsAtOnce()
+			},
+		},
+		Breaker: b.circuitBreaker,
 		Cache: groupCache{Writer: b.cache, registry: b.accountRegistry, polling: b.cfg.Cache.IsPolling(),
 			kindStatus: func(account string) (synced, pending []string) {
 				return b.sessionService.KindStatus(account)
@@ -34,31 +58,11 @@ func (b *Bridge) newGroups() *group.Groups {
 		Journal:        b.store,
 		History:        b.store,
 		DesiredState:   b.store,
-		Rollbacks:      b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,
 		Encrypter:      b.keyring,
-		AgentProcessIDs: func(account string) (processes []string) {
-			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
-				processes = append(processes, s.InstanceID)
-			}
-			slices.Sort(processes)
-			return slices.Compact(processes)
-		},
-		AgentCapabilities: func(account string) (levels []link.Capability) {
-			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
-				levels = append(levels, link.Capability(s.Capability))
-			}
-			return levels
-		},
-		HealthPolicy: b.policies.Health,
-		MaxOperations: func(account string) uint32 {
-			return b.policies.ForAccount(account).Settings.GetOperationsAtOnce()
-		},
-		IsBuiltInName: func(name string) bool {
-			return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})
-		},
-		BridgeName: b.cfg.Name,
-		Metrics:    b.metricsRegistry,
-		Log:        b.log,
+		HealthPolicy:   b.policies.Health,
+		BridgeName:     b.cfg.Name,
+		Metrics:        b.metricsRegistry,
+		Log:            b.log,
 	})
 }

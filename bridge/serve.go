@@ -75,9 +75,9 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	group.Go(func() error { return b.operationModes.Run(componentCtx) })
 	group.Go(func() error { return b.freezes.Run(componentCtx) })
 	group.Go(func() error { return b.circuitBreaker.Run(componentCtx) })
-	group.Go(func() error { return b.groups.RunCleanup(componentCtx) })
-	group.Go(func() error { return b.groups.RunRollbacks(componentCtx) })
-	group.Go(func() error { return b.groupSyncs.Run(componentCtx) })
+	group.Go(func() error { return b.groups.Supervisor.RunCleanup(componentCtx) })
+	group.Go(func() error { return b.groups.Restorer.RunRollbacks(componentCtx) })
+	group.Go(func() error { return b.groups.Syncer.Jobs.Run(componentCtx) })
 	group.Go(func() error {
 		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupRegistry.Refresh)
 	})

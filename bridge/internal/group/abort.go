@@ -16,13 +16,13 @@ type AbortResult struct {
 }
 
 // Abort requests a stop of a group's running rollouts and rollbacks, or only of those of the rollout with the given ID.
-func (g *Groups) Abort(ctx context.Context, group, id, actor string) (AbortResult, error) {
-	if g.findSpec(group) == nil {
+func (s *Supervisor) Abort(ctx context.Context, group, id, actor string) (AbortResult, error) {
+	if s.Directory.findSpec(group) == nil {
 		return AbortResult{}, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.RunningRollouts(ctx, group)
+	rows, err := s.Journal.RunningRollouts(ctx, group)
 	if err != nil {
 		return AbortResult{}, err
 	}
@@ -35,7 +35,7 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (AbortResul
 		if id != "" && rolloutID != id {
 			continue
 		}
-		if err := g.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
+		if err := s.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
 			return result, err
 		}
 		if result.IDs = append(result.IDs, rolloutID); report != nil {
@@ -48,13 +48,13 @@ func (g *Groups) Abort(ctx context.Context, group, id, actor string) (AbortResul
 		if result.Effects[id] != "" {
 			continue
 		}
-		record, err := g.findRecord(ctx, id)
+		record, err := s.Journal.findRecord(ctx, id)
 		if record != nil && record.isAwaitedByStage() { // No bridge runs the rollout, so none would see the request.
-			err = g.endAbandonedRollout(ctx, record)
+			err = s.endAbandonedRollout(ctx, record)
 		}
 		switch {
 		case err != nil:
-			g.Log.Warn("cannot read an aborted rollout", "group", group, "rollout", id, "error", err.Error())
+			s.Log.Warn("cannot read an aborted rollout", "group", group, "rollout", id, "error", err.Error())
 		case record == nil:
 		case record.detail.AutoRollback:
 			result.Effects[id] = rollout.RollbackFollows

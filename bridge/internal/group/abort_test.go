@@ -18,7 +18,7 @@ func TestAbort_ReportsWhetherItStopsTheRollback(t *testing.T) {
 		ended := w.start(t, deploy(applyWeb(crashingImage)))
 		expectEffect := func(want rollout.AbortEffect) {
 			t.Helper()
-			result, err := w.groups().Abort(t.Context(), "shops", "", "ada")
+			result, err := w.groups().Supervisor.Abort(t.Context(), "shops", "", "ada")
 			must.NoError(t, err)
 			if len(result.IDs) != 1 || result.Effects[result.IDs[0]] != want {
 				t.Errorf("got %+v, want %s", result, want)

@@ -3,120 +3,54 @@ package group
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
-	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/accountname"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/proto/link"
 )
 
-// Groups wraps the account registry and the operation runner, and adds groups to both.
-type Groups struct {
-	Options
+// Directory knows the groups and their current members. As a call.Accounts, it lists each group as an account.
+type Directory struct {
+	// Accounts provides the ordinary accounts.
+	call.Accounts
 
-	checker     *healthcheck.Checker
-	metrics     *metrics
-	capacity    *capacity
-	previous    *previousStates
-	comparisons comparisonCounter
-	startedAt   time.Time
-	// rollbackJobs passes the rollbacks that no caller waits for to RunRollbacks.
-	rollbackJobs chan rollbackJob
-	// bufferedBytes is the total size of the member responses that are held in memory until they are merged.
-	bufferedBytes atomic.Int64
-}
-
-var (
-	_ call.Accounts = (*Groups)(nil)
-	_ call.Runner   = (*Groups)(nil)
-)
-
-// Options configures Groups.
-type Options struct {
-	// Accounts provides the ordinary accounts, and Runner runs operations on them.
-	Accounts call.Accounts
-	Runner   call.Runner
-	// Specs returns the specs of all groups. Groups.Changed only forwards Accounts.Changed, so the caller must trigger
-	// Accounts.Changed whenever the specs change.
-	Specs   func() []groupspec.Spec
-	Breaker *CircuitBreaker
+	// Specs returns the specs of all groups. The caller must trigger Accounts.Changed whenever the specs change.
+	Specs func() []groupspec.Spec
 	// IsBuiltInName reports whether a group's name belongs to one of Clouddriver's built-in accounts. It may be nil.
 	IsBuiltInName func(name string) bool
-	// DescribeFreeze describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It
-	// returns "" if there is none.
-	DescribeFreeze func(name string) string
-	Journal        Journal
-	DesiredState   DesiredStateStore
-	// History lists the journal's rollouts for Groups.ListRollouts.
-	History HistoryStore
-	// Cache lets status reads skip the members that are known to be healthy. It may be nil.
-	Cache Cache
-	// Rollbacks stores previous states and rollbacks.
-	Rollbacks RollbackStore
-	// Encrypter encrypts the secret parts of the journal and the desired state.
-	Encrypter Encrypter
-	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
-	AgentProcessIDs func(account string) []string
-	// AgentCapabilities returns the capability of each connected agent that serves an account.
-	AgentCapabilities func(account string) []link.Capability
-	// HealthPolicy returns the health settings of an account. It may be nil.
-	HealthPolicy readiness.PolicyFunc
-	// MaxOperations returns an account's limit of concurrent operations, or 0 for the default. It may be nil.
-	MaxOperations func(account string) uint32
-	// BridgeName is the name of this bridge.
-	BridgeName string
-	// Metrics registers the metrics of rollouts and health checks.
-	Metrics prometheus.Registerer
-	Log     *slog.Logger
-}
-
-// New returns a Groups that wraps opts.Accounts and opts.Runner.
-func New(opts Options) *Groups {
-	checker := healthcheck.New(healthcheck.Options{Runner: opts.Runner, Policy: opts.HealthPolicy,
-		MaxOperations: opts.MaxOperations, Metrics: opts.Metrics})
-	return &Groups{Options: opts, checker: checker, metrics: newMetrics(opts.Metrics),
-		capacity: newCapacity(opts.Metrics), previous: newPreviousStates(opts), startedAt: time.Now(),
-		comparisons: newComparisonCounter(opts.Metrics), rollbackJobs: make(chan rollbackJob)}
 }
 
 // List implements call.Accounts.
-func (g *Groups) List() ([]call.Account, bool) {
-	all, complete := g.Accounts.List()
-	listed := append(slices.Clone(all), g.groupAccounts(all)...)
+func (d *Directory) List() ([]call.Account, bool) {
+	all, complete := d.Accounts.List()
+	listed := append(slices.Clone(all), d.groupAccounts(all)...)
 	slices.SortFunc(listed, func(a, b call.Account) int {
 		return strings.Compare(a.Declaration.GetName(), b.Declaration.GetName())
 	})
 	return listed, complete
 }
 
-// IsComplete implements call.Accounts.
-func (g *Groups) IsComplete() bool { return g.Accounts.IsComplete() }
-
 // GroupAccounts returns only the accounts that represent groups.
-func (g *Groups) GroupAccounts() []call.Account {
-	all, _ := g.Accounts.List()
-	return g.groupAccounts(all)
+func (d *Directory) GroupAccounts() []call.Account {
+	all, _ := d.Accounts.List()
+	return d.groupAccounts(all)
 }
 
-func (g *Groups) groupAccounts(all []call.Account) (groups []call.Account) {
-	for _, r := range g.Specs() {
-		if account, problem := g.visibleAccount(&r, all); problem == "" {
+func (d *Directory) groupAccounts(all []call.Account) (groups []call.Account) {
+	for _, r := range d.Specs() {
+		if account, problem := d.visibleAccount(&r, all); problem == "" {
 			groups = append(groups, account)
 		}
 	}
 	return groups
 }
+
+// Inspector describes groups for the admin API.
+type Inspector struct{ Directory *Directory }
 
 // State lists the current members of a group, and whether Clouddriver can see the group.
 type State struct {
@@ -132,14 +66,14 @@ type State struct {
 }
 
 // States returns the state of every group.
-func (g *Groups) States() (states []State) {
-	specs := g.Specs()
+func (in Inspector) States() (states []State) {
+	specs := in.Directory.Specs()
 	if len(specs) == 0 {
 		return nil
 	}
-	all, complete := g.Accounts.List()
+	all, complete := in.Directory.Accounts.List()
 	for _, r := range specs {
-		_, problem := g.visibleAccount(&r, all)
+		_, problem := in.Directory.visibleAccount(&r, all)
 		if !complete {
 			problem = "" // Report no problem yet, because accounts that are still loading may be members.
 		}
@@ -151,8 +85,8 @@ func (g *Groups) States() (states []State) {
 }
 
 // Problems returns a message for each group that is hidden from Clouddriver.
-func (g *Groups) Problems() (problems []string) {
-	for _, s := range g.States() {
+func (in Inspector) Problems() (problems []string) {
+	for _, s := range in.States() {
 		if s.HiddenReason != "" {
 			problems = append(problems, fmt.Sprintf("group %q: %s", s.Name, s.HiddenReason))
 		}
@@ -168,33 +102,45 @@ func accountNames(members []call.Account) (names []string) {
 }
 
 // Find implements call.Accounts.
-func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
-	if r := g.findSpec(name); r != nil {
-		all, _ := g.Accounts.List()
-		if account, problem := g.visibleAccount(r, all); problem == "" {
+func (d *Directory) Find(ctx context.Context, name string) (call.Account, bool) {
+	if r := d.findSpec(name); r != nil {
+		all, _ := d.Accounts.List()
+		if account, problem := d.visibleAccount(r, all); problem == "" {
 			return account, true
 		}
 	}
-	return g.Accounts.Find(ctx, name)
+	return d.Accounts.Find(ctx, name)
 }
 
-// BlockNewAccounts implements call.Accounts. It only calls the wrapped Accounts, because groups have no rows in the
-// cache.
-func (g *Groups) BlockNewAccounts(ctx context.Context, held func(deleting []call.Account) error) error {
-	return g.Accounts.BlockNewAccounts(ctx, held)
-}
-
-// Changed implements call.Accounts.
-func (g *Groups) Changed() <-chan struct{} { return g.Accounts.Changed() }
-
-func (g *Groups) findSpec(name string) *groupspec.Spec {
-	specs := g.Specs()
+// findSpec returns a copy of the spec of a group, or nil.
+func (d *Directory) findSpec(name string) *groupspec.Spec {
+	specs := d.Specs()
 	for i := range specs {
 		if specs[i].Name == name {
 			return new(specs[i])
 		}
 	}
 	return nil
+}
+
+// requireMembers returns the spec and all members of a group, which may be hidden from Clouddriver. It returns an error
+// unless the given accounts are among the members.
+func (d *Directory) requireMembers(name string, accounts []string) (*groupspec.Spec, []string, error) {
+	spec := d.findSpec(name)
+	if spec == nil {
+		return nil, nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+	}
+	all, complete := d.Accounts.List()
+	if !complete {
+		return nil, nil, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
+	}
+	members := accountNames(membersOf(spec, all))
+	for _, account := range accounts {
+		if !slices.Contains(members, account) {
+			return nil, nil, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
+		}
+	}
+	return spec, members, nil
 }
 
 // membersOf returns the accounts that a group selects.
@@ -212,8 +158,8 @@ func isMember(r *groupspec.Spec, a *call.Account) bool {
 }
 
 // visibleAccount is like groupAccount, but also hides a group whose name belongs to a built-in account.
-func (g *Groups) visibleAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
-	if g.IsBuiltInName != nil && g.IsBuiltInName(r.Name) {
+func (d *Directory) visibleAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+	if d.IsBuiltInName != nil && d.IsBuiltInName(r.Name) {
 		return account, "a built-in account has the same name; rename the group"
 	}
 	return groupAccount(r, all)

@@ -32,8 +32,8 @@ func TestGroupAccount_IntersectsPermissions(t *testing.T) {
 		for i, p := range c.members {
 			w.accounts[i].Declaration.Permissions = p
 		}
-		list, _ := w.groups().List()
-		problems := strings.Join(w.groups().Problems(), "")
+		list, _ := w.groups().Directory.List()
+		problems := strings.Join(w.groups().Inspector.Problems(), "")
 		if c.problem != "" {
 			if len(list) != len(c.members) || !strings.Contains(problems, c.problem) {
 				t.Errorf("%s: Clouddriver has %d accounts; %s", name, len(list), problems)
@@ -57,20 +57,20 @@ func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
 	w := newFixture(2)
 	w.specs = append(w.specs, groupspec.Spec{Name: "shop-00", Accounts: []string{"*"}}, groupspec.Spec{Name: "empty",
 		Accounts: []string{"x-*"}})
-	list, complete := w.groups().List()
+	list, complete := w.groups().Directory.List()
 	if len(list) != 3 || !complete || list[2].Declaration.GetName() != "shops" {
 		t.Errorf("%v", list)
 	}
-	problems := strings.Join(w.groups().Problems(), "\n")
+	problems := strings.Join(w.groups().Inspector.Problems(), "\n")
 	for _, want := range []string{`group "shop-00": an account has the same name`, `group "empty": no account matches x-*`} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("%s is not in\n%s", want, problems)
 		}
 	}
-	if _, found := w.groups().Find(t.Context(), "shops"); !found {
+	if _, found := w.groups().Directory.Find(t.Context(), "shops"); !found {
 		t.Error("the group is not found")
 	}
-	if a, found := w.groups().Find(t.Context(), "shop-00"); !found || a.ClusterInfo != nil {
+	if a, found := w.groups().Directory.Find(t.Context(), "shop-00"); !found || a.ClusterInfo != nil {
 		t.Errorf("%v", a)
 	}
 }
@@ -93,7 +93,7 @@ func TestGroups_SelectMembersByZoneAndLabels(t *testing.T) {
 		{zones: []string{"asia"}, labels: map[string]string{"env": "prod"}},
 	} {
 		w.specs[0].Zones, w.specs[0].Labels, w.specs[0].Waves = c.zones, c.labels, nil
-		state := w.groups().States()[0]
+		state := w.groups().Inspector.States()[0]
 		if got := strings.Join(slices.Concat(state.Waves...), " "); got != c.members {
 			t.Errorf("zones %v and labels %v: %s", c.zones, c.labels, got)
 		}

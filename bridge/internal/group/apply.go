@@ -12,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -20,11 +19,19 @@ import (
 
 // This file runs the Apply action: it changes one member.
 
+// applier runs one Apply action.
+type applier struct {
+	*execution
+
+	// client is already admitted on the member.
+	client Client
+}
+
 // applyToMember runs the plan of one member. It calls mayChange just before the first change, and changes nothing if
 // mayChange returns false.
-func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
-	member, p, detail := a.Member, e.plans[a.Member], e.memberDetail(a.Member)
-	defer e.setMemberDetail(member, detail)
+func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
+	member, p, detail := a.Member, ap.plans[a.Member], ap.memberDetail(a.Member)
+	defer ap.setMemberDetail(member, detail)
 	if detail.AppliedByEarlierAttempt {
 		return rollout.Result{Code: rollout.Success}
 	}
@@ -32,13 +39,13 @@ func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChang
 		return rollout.Result{Problem: p.problem, NothingChanged: true}
 	}
 	// The member's restrictions and permissions may have changed since the dry run.
-	if err := cmp.Or(e.groups.validateScope(ctx, member, p.Plan),
-		authorize(ctx, e.groups.Accounts, actionWrite, member)); err != nil {
+	if err := cmp.Or(ap.Directory.validateScope(ctx, member, p.Plan),
+		ap.Directory.authorize(ctx, actionWrite, member)); err != nil {
 		return rollout.Result{Problem: problemf("%s", err), NothingChanged: true}
 	}
-	hasLedger := a.Resumed && e.waitForOriginalAgent(ctx, member, detail)
-	recorder := e.newStateRecorder(member, a.Resumed)
-	if r := e.checkForConcurrentChanges(ctx, a, detail, recorder.before); r.Code != rollout.Success {
+	hasLedger := a.Resumed && ap.waitForOriginalAgent(ctx, member, detail)
+	recorder := ap.newStateRecorder(ap.client, member, a.Resumed)
+	if r := ap.checkForConcurrentChanges(ctx, a, detail, recorder.before); r.Code != rollout.Success {
 		r.NothingChanged = true
 		return r
 	}
@@ -54,41 +61,35 @@ func (e *execution) applyToMember(ctx context.Context, a rollout.Apply, mayChang
 	for i, step := range p.Steps {
 		var result memberResult
 		if a.Resumed {
-			result = e.resumeStep(ctx, member, i, detail, hasLedger)
+			result = ap.resumeStep(ctx, member, i, detail, hasLedger)
 		} else {
-			result = e.runStep(ctx, member, i, "")
+			result = ap.runStep(ctx, member, i, "")
 		}
 		if step.IsTrafficPatch && result.isNotFound() { // The pod has terminated since it was listed.
 			result = successResult(member)
 		}
 		if !result.ok() {
-			e.recordDisconnected(result)
-			r := e.stepFailure(member, step, result.toProblem(step.Op, step.MayTouchSecret))
+			ap.recordDisconnected(result)
+			r := ap.stepFailure(member, step, result.toProblem(step.Op, step.MayTouchSecret))
 			r.NothingChanged = i == 0 && result.changedNothing(step)
 			recorder.recordFailure(i, result.changedNothing(step))
 			return r
 		}
-		after, failed := e.recordFingerprint(ctx, step, detail, result)
+		after, failed := ap.recordFingerprint(ctx, step, detail, result)
 		if !failed.ok() {
 			recorder.recordFailure(i, false)
 			problem := failed.toProblem(nil, step.MayTouchSecret)
-			return e.stepFailure(member, step, problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
+			return ap.stepFailure(member, step, problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
 		}
 		recorder.recordSuccess(ctx, step, result, after)
 		results.add(step, result)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.outputs == nil {
-		e.outputs = results
+	ap.mu.Lock()
+	defer ap.mu.Unlock()
+	if ap.outputs == nil {
+		ap.outputs = results
 	}
 	return rollout.Result{Code: rollout.Success}
-}
-
-func (e *execution) recordDisconnected(a memberResult) {
-	if a.isDisconnected() {
-		e.anyMemberDisconnected.Store(true)
-	}
 }
 
 // changedNothing reports whether a failed step certainly had no effect.
@@ -102,24 +103,23 @@ func (a *memberResult) changedNothing(step plan.Step) bool {
 // checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
 // someone else has changed them. A user may have deployed directly to the member since the dry run, and the rollout
 // must not overwrite that newer change. It adds the objects that it reads to reads.
-func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *memberDetail,
+func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *memberDetail,
 	reads map[string]objectRead) rollout.Result {
-	e.mu.Lock()
-	overlapped := e.detail.ConflictingMembers[a.Member]
-	e.mu.Unlock()
-	for _, step := range e.plans[a.Member].Steps {
+	ap.mu.Lock()
+	overlapped := ap.detail.ConflictingMembers[a.Member]
+	ap.mu.Unlock()
+	for _, step := range ap.plans[a.Member].Steps {
 		t, tracked := detail.Objects[step.Ref.Key()]
 		if !tracked || t.FingerprintBefore == nil || step.Op.GetDelete() != nil {
 			continue
 		}
-		// Keep the read out of the history, which has the dry run and the change of the same object.
-		live, res := e.groups.getObjectWithRetry(call.WithRepeatedRead(ctx), time.Now().Add(reconnectTimeout),
+		live, res := ap.client.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout),
 			a.Member, t.Ref)
 		if !res.ok() {
-			e.recordDisconnected(res)
-			return e.stepFailure(a.Member, step, res.toProblem(nil, step.MayTouchSecret))
+			ap.recordDisconnected(res)
+			return ap.stepFailure(a.Member, step, res.toProblem(nil, step.MayTouchSecret))
 		}
-		reads[step.Ref.Key()] = objectRead{live, res.output}
+		reads[step.Ref.Key()] = objectRead{object: live, content: res.output}
 		current := res.decoder.Fingerprint(live)
 		unchanged := t.FingerprintBefore.ContentHash == current.ContentHash || t.ExpectedFingerprint != nil &&
 			t.ExpectedFingerprint.ContentHash == current.ContentHash
@@ -147,31 +147,30 @@ func (e *execution) checkForConcurrentChanges(ctx context.Context, a rollout.App
 // runStep sends step i to a member. The operation ID is derived from the rollout ID, the member, the step and the
 // attempt argument. A step that is sent twice with the same attempt therefore has the same ID, and the agent runs it
 // only once.
-func (e *execution) runStep(ctx context.Context, member string, i int, attempt string) memberResult {
-	op := e.plans[member].Steps[i].Op
+func (ap applier) runStep(ctx context.Context, member string, i int, attempt string) memberResult {
+	op := ap.plans[member].Steps[i].Op
 	if i > 0 {
 		attempt += fmt.Sprint("step", i)
 	}
-	a := e.runOp(ctx, member, op, attempt)
+	a := ap.runOp(ctx, member, op, attempt)
 	// Like Clouddriver, create the object if there is nothing to replace.
 	if op.GetReplace() != nil && a.failedWith("NotFound") {
-		return e.runOp(ctx, member, plan.AsCreate(op), attempt+"create")
+		return ap.runOp(ctx, member, plan.AsCreate(op), attempt+"create")
 	}
 	return a
 }
 
-func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operation, attempt string) memberResult {
+func (ap applier) runOp(ctx context.Context, member string, op *linkv1.Operation, attempt string) memberResult {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	sum := sha256.Sum256([]byte(e.id + "/" + attempt + "/" + member))
-	ctx = operations.WithOperationID(ctx, hex.EncodeToString(sum[:16]))
+	sum := sha256.Sum256([]byte(ap.id + "/" + attempt + "/" + member))
 	for {
-		if e.takenOver.Load() {
+		if ap.lease.IsLost() {
 			return memberResult{member: member, err: errTakenOver}
 		}
 		// Retry on link.ErrDuplicate. It means that the rollout's previous owner runs in this process and is still
 		// waiting for the operation with this ID.
-		a := e.groups.runOnMember(ctx, member, op, true)
+		a := ap.client.Write(ctx, member, op, hex.EncodeToString(sum[:16]))
 		if !errors.Is(a.err, link.ErrDuplicate) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return a
 		}
@@ -187,14 +186,14 @@ func needsFingerprint(step plan.Step) bool {
 
 // recordFingerprint records the fingerprint of an object that a step has just changed, and returns the object if it
 // needs a fingerprint. If the object cannot be read, it returns the failed result.
-func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
+func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
 	result memberResult) (objectRead, memberResult) {
 	if !needsFingerprint(step) {
 		return objectRead{}, successResult(result.member)
 	}
 	live, err := result.decodeObject()
 	if err != nil { // The output has no object, because only apply, create and replace print one.
-		if live, result = e.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member,
+		if live, result = ap.client.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member,
 			step.Ref); !result.ok() {
 			return objectRead{}, result
 		}
@@ -205,5 +204,5 @@ func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detai
 	}
 	t.unobservedVersion = live.UnobservedVersion()
 	detail.Objects[step.Ref.Key()] = t
-	return objectRead{live, result.output}, successResult(result.member)
+	return objectRead{object: live, content: result.output}, successResult(result.member)
 }

@@ -21,11 +21,11 @@ var errUnknownOutcome = errors.New("outcome unknown: the bridge stopped during t
 
 // waitForOriginalAgent waits for the agent process that served a member when the member's wave started. It reports
 // whether that process is connected and its ledger (its record of recent operation IDs) still covers the wave.
-func (e *execution) waitForOriginalAgent(ctx context.Context, member string, detail *memberDetail) bool {
+func (ap applier) waitForOriginalAgent(ctx context.Context, member string, detail *memberDetail) bool {
 	if len(detail.AgentProcessIDs) != 1 { // With several replicas, it is unknown which replica received the step.
 		return false
 	}
-	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(e.groups.AgentProcessIDs(member),
+	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(ap.Pool.AgentProcessIDs(member),
 		detail.AgentProcessIDs); {
 		if time.Now().After(deadline) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return false
@@ -35,13 +35,13 @@ func (e *execution) waitForOriginalAgent(ctx context.Context, member string, det
 }
 
 // resumeStep completes step i, which the previous owner may have run.
-func (e *execution) resumeStep(ctx context.Context, member string, i int, detail *memberDetail,
+func (ap applier) resumeStep(ctx context.Context, member string, i int, detail *memberDetail,
 	hasLedger bool) memberResult {
-	step, ran := e.plans[member].Steps[i], false
+	step, ran := ap.plans[member].Steps[i], false
 	if hasLedger {
 		// Send the step again with its original operation ID. The agent runs the step only if it has no record of that
 		// ID.
-		a := e.runStep(ctx, member, i, "")
+		a := ap.runStep(ctx, member, i, "")
 		switch a.outcome.GetState() {
 		case linkv1.Outcome_STATE_RESULT_LOST:
 			ran = true
@@ -50,7 +50,7 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 			return a
 		}
 	}
-	repeat := func() memberResult { return e.runStep(ctx, member, i, e.journalRow.Owner) }
+	repeat := func() memberResult { return ap.runStep(ctx, member, i, ap.lease.Row.Owner) }
 	if step.IsTrafficPatch {
 		// A traffic patch is safe to repeat. Adding a label is idempotent. Removing a label that is already gone fails
 		// as Invalid, which counts as a success.
@@ -62,7 +62,7 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := e.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
+	live, a := ap.client.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].FingerprintBefore, live.Fingerprint()
 	switch {
 	case !a.ok():

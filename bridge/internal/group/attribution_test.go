@@ -21,13 +21,13 @@ type attributionChecker struct {
 	calls     atomic.Int64
 }
 
-func (c *attributionChecker) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (c *attributionChecker) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	c.calls.Add(1)
-	if got := call.GroupOf(ctx); got != c.wantGroup {
+	if got := opts.Group; got != c.wantGroup {
 		c.t.Errorf("operation on %s has group %q, want %q: %v", account, got, c.wantGroup, op)
 	}
-	return c.Runner.Run(ctx, account, op, mutation, output)
+	return c.Runner.Run(ctx, account, op, opts, output)
 }
 
 func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
@@ -35,7 +35,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 		Get: &linkv1.Get{Kind: "deployment", Namespace: "n", Name: "web"}}}
 	run := func(account string, op *linkv1.Operation, mutation bool) func(context.Context, *Groups) error {
 		return func(ctx context.Context, g *Groups) error {
-			_, err := g.Run(ctx, account, op, mutation, io.Discard)
+			_, err := g.Run(ctx, account, op, call.Options{IsMutation: mutation}, io.Discard)
 			return err
 		}
 	}
@@ -55,19 +55,19 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 			return err
 		}},
 		"health check": {"shops", func(ctx context.Context, g *Groups) error {
-			_, _, err := g.CheckHealth(ctx, "shops", get, 0, io.Discard)
+			_, _, err := g.Reader.CheckHealth(ctx, "shops", get, 0, io.Discard)
 			return err
 		}},
 		"sync": {"shops", func(ctx context.Context, g *Groups) error {
-			_, err := g.Sync(ctx, "shops", nil, false)
+			_, err := g.Syncer.Sync(ctx, nil, "shops", nil, false)
 			return err
 		}},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deploy(applyWeb("1")))
 			g := w.groups()
-			checker := &attributionChecker{Runner: g.Runner, t: t, wantGroup: test.wantGroup}
-			g.Runner = checker
+			checker := &attributionChecker{Runner: g.pool.Runner, t: t, wantGroup: test.wantGroup}
+			g.pool.Runner = checker
 			must.NoError(t, test.run(t.Context(), g))
 			if checker.calls.Load() == 0 {
 				t.Error("no operation reached a member")

@@ -39,13 +39,13 @@ func (a action) permission() string {
 var errRolesUnknown = errors.New("the user's roles are unknown; check that Fiat is available and the user is logged in")
 
 // authorize returns an error unless the current permissions of all given members allow the caller's action.
-func authorize(ctx context.Context, accounts call.Accounts, a action, members ...string) error {
+func (d *Directory) authorize(ctx context.Context, a action, members ...string) error {
 	caller := call.CallerOf(ctx)
 	if caller.Access == nil {
 		return nil
 	}
 	denied := slices.DeleteFunc(slices.Clone(members), func(member string) bool {
-		account, found := accounts.Find(ctx, member)
+		account, found := d.Accounts.Find(ctx, member)
 		return found && isAllowed(caller.Access, a, account.Declaration)
 	})
 	if len(denied) == 0 {
@@ -65,12 +65,12 @@ func authorize(ctx context.Context, accounts call.Accounts, a action, members ..
 
 // authorizeRead is like authorize, but lets anyone list the custom kinds. Clouddriver refreshes that list on any
 // thread, and shares it among all users.
-func authorizeRead(ctx context.Context, accounts call.Accounts, a action, op *linkv1.Operation,
+func (d *Directory) authorizeRead(ctx context.Context, a action, op *linkv1.Operation,
 	members ...string) error {
 	if isCustomKindList(op) {
 		return nil
 	}
-	return authorize(ctx, accounts, a, members...)
+	return d.authorize(ctx, a, members...)
 }
 
 func isCustomKindList(op *linkv1.Operation) bool {
@@ -80,15 +80,15 @@ func isCustomKindList(op *linkv1.Operation) bool {
 
 // authorizeRollout checks the caller before a rollout has any effect, including on other rollouts. A rollout that has
 // started must be able to stop and roll back, so it only waits for unknown roles here. Each Apply checks its member.
-func authorizeRollout(ctx context.Context, accounts call.Accounts, members []string, existing *journalRecord) error {
+func (d *Deployer) authorizeRollout(ctx context.Context, members []string, existing *journalRecord) error {
 	if existing == nil {
-		return authorize(ctx, accounts, actionWrite, members...)
+		return d.Directory.authorize(ctx, actionWrite, members...)
 	}
 	if !existing.isUnfinished() {
 		return nil
 	}
 	for _, m := range existing.state.Members {
-		if err := authorize(ctx, accounts, actionWrite, m.Name); errors.Is(err, errRolesUnknown) {
+		if err := d.Directory.authorize(ctx, actionWrite, m.Name); errors.Is(err, errRolesUnknown) {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 	type request func(context.Context, *Groups) (problem string)
 	command := func(op *linkv1.Operation, mutation bool) request {
 		return func(ctx context.Context, g *Groups) string {
-			return message(g.Run(ctx, "shops", op, mutation, io.Discard))
+			return message(g.Run(ctx, "shops", op, call.Options{IsMutation: mutation}, io.Discard))
 		}
 	}
 	planningRead := func(member string, op *linkv1.Operation) request {
@@ -59,7 +59,7 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 		"read one":  command(get, false),
 		"read list": command(list, false),
 		"read health": func(ctx context.Context, g *Groups) string {
-			outcome, _, err := g.CheckHealth(ctx, "shops", get, 0, io.Discard)
+			outcome, _, err := g.Reader.CheckHealth(ctx, "shops", get, 0, io.Discard)
 			return message(outcome, err)
 		},
 		"plan versions":   planningRead("shop-00", list),
@@ -192,9 +192,9 @@ func TestStates_ReportMissingCommonRole(t *testing.T) {
 		w := newFixture(3)
 		w.setPermissions(0, "ops", "eu")
 		w.setPermissions(1, c.read, c.write)
-		preview, err := w.groups().PreviewDefinition(t.Context(), &w.specs[0])
+		preview, err := w.groups().Inspector.PreviewDefinition(nil, &w.specs[0])
 		must.NoError(t, err)
-		for _, got := range []string{w.groups().States()[0].WaveProblem, preview.WaveProblem} {
+		for _, got := range []string{w.groups().Inspector.States()[0].WaveProblem, preview.WaveProblem} {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("got the problem %q, want %q", got, c.want)
 			}

@@ -25,7 +25,7 @@ func TestRun_SendsUserAndRecordsDisplayName(t *testing.T) {
 			_, problem := runOn(call.WithCaller(t.Context(), caller), g, applyWeb("1").op(), true)
 			expectText(t, problem, "")
 			w.expect(t, webKey, "1 1 1", imageField)
-			rollouts, err := g.Journal.RecentRollouts(t.Context(), "shops", 1)
+			rollouts, err := g.journal.RecentRollouts(t.Context(), "shops", 1)
 			must.NoError(t, err)
 			if len(rollouts) != 1 || rollouts[0].User != want {
 				t.Errorf("the journal has %+v, want one rollout by %s", rollouts, want)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,9 +12,9 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/admission"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
-	"github.com/fairlead/fairlead/internal/container"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
 )
 
 // This file shares the capacity of the bridge and its agents between all groups, and leaves room for single accounts.
@@ -31,33 +30,34 @@ const (
 	// maxStartingOperations and operationStartTimeout are admission.Limits.MaxStarting and StartTimeout. However slow
 	// the clusters are, they allow 640 operations per second while the CPU is not saturated.
 	maxStartingOperations, operationStartTimeout = 32, 50 * time.Millisecond
-	// busyMemberCount is the number of dry runs and applies above which rollouts divide maxActiveMembers between them.
-	// Each rollout keeps at least minConcurrentMembers.
-	busyMemberCount, maxActiveMembers, minConcurrentMembers = 256, 512, 4
-	// minBurstRollouts is the number of rollouts from which the bridge uses its spare memory to save CPU time.
-	minBurstRollouts = 20
 	// operationQueueTimeout is how long an operation waits for capacity.
 	operationQueueTimeout = 10 * time.Minute
 )
 
 var errBusy = errors.New("the operation was not started because the bridge is busy with other groups")
 
-// capacity is the state that all groups of a bridge share to limit their load.
-type capacity struct {
+// PoolOptions configures a Pool.
+type PoolOptions struct {
+	// Runner runs operations on ordinary accounts.
+	Runner call.Runner
+	// AgentProcessIDs returns the sorted IDs of the agent processes that serve an account.
+	AgentProcessIDs func(account string) []string
+	// AgentCapabilities returns the capability of each connected agent that serves an account.
+	AgentCapabilities func(account string) []link.Capability
+	// MaxOperations returns an account's limit of concurrent operations, or 0 for the default. It may be nil.
+	MaxOperations func(account string) uint32
+}
+
+// Pool is the capacity that the clients of all groups share.
+type Pool struct {
+	PoolOptions
+
 	operations, watches, rollbacks shareQueue
-	saveSlots, heartbeatSlots      chan struct{}
-	// rollbackListSlots limits the large lists that rollbacks hold while they search for dependents.
-	rollbackListSlots chan struct{}
-	// activeMembers counts the dry runs and applies of all rollouts, including those that wait for admission.
-	runningRollouts, activeMembers atomic.Int64
-	// burst counts the running rollouts, to collect garbage less often while there are many.
-	burst *container.BurstTracker
 	// applies admits an Apply before operations does, within lower limits (applyShareOf).
 	applies *admission.Queue
-	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
-	// not fit in listBytes takes comparisonListSlot.
-	comparisonSlots, comparisonListSlot chan struct{}
-	listBytes                           atomic.Int64
+	// largeListSlots limits the large lists that are held during a search for dependents.
+	largeListSlots chan struct{}
+	startedAt      time.Time
 }
 
 // applyShareOf returns the part of a limit that Apply actions may use. An Apply can wait for minutes, for example for a
@@ -71,14 +71,15 @@ type shareQueue struct {
 	share int
 }
 
-func newCapacity(registry prometheus.Registerer) *capacity {
+// NewPool returns an idle Pool.
+func NewPool(opts PoolOptions, metrics prometheus.Registerer) *Pool {
 	applies := admission.NewQueue(admission.Limits{MaxTotal: applyShareOf(limits.Operations / operationShare),
 		MaxPerAgent: applyShareOf(agentOperations / operationShare)})
 	newQueue := func(name string, share, starting int, upstream *admission.Queue) shareQueue {
 		q := admission.NewQueue(admission.Limits{MaxTotal: limits.Operations / share,
 			MaxPerAgent: agentOperations / share, MaxStarting: starting, StartTimeout: operationStartTimeout,
 			IsCPUBusy: admission.IsCPUBusy})
-		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace:   "fairlead",
 			Subsystem:   "bridge",
 			Name:        "group_operations_waiting",
@@ -92,98 +93,92 @@ func newCapacity(registry prometheus.Registerer) *capacity {
 		}))
 		return shareQueue{Queue: q, share: share}
 	}
-	return &capacity{
-		operations:        newQueue("operations", operationShare, maxStartingOperations, applies),
-		watches:           newQueue("watches", watchShare, 0, nil),
-		rollbacks:         newQueue("rollbacks", rollbackShare, maxStartingOperations, nil),
-		saveSlots:         make(chan struct{}, maxConcurrentSaves),
-		rollbackListSlots: make(chan struct{}, maxLargeLists),
-		heartbeatSlots:    make(chan struct{}, maxConcurrentHeartbeats),
-		applies:           applies,
-		burst:             &container.BurstTracker{MinTasks: minBurstRollouts},
-
-		comparisonSlots:    make(chan struct{}, maxConcurrentComparisons),
-		comparisonListSlot: make(chan struct{}, 1),
+	return &Pool{
+		PoolOptions: opts, applies: applies, largeListSlots: make(chan struct{}, maxLargeLists), startedAt: time.Now(),
+		operations: newQueue("operations", operationShare, maxStartingOperations, applies),
+		watches:    newQueue("watches", watchShare, 0, nil),
+		rollbacks:  newQueue("rollbacks", rollbackShare, maxStartingOperations, nil),
 	}
 }
 
-type (
-	// admittedKey is the context key of the member on which the context's operations are already admitted.
-	admittedKey struct{}
-	rollbackKey struct{}
-)
-
-// withRollbackCapacity makes the operations of the returned context use the capacity that is reserved for rollbacks.
-func withRollbackCapacity(ctx context.Context) context.Context {
-	return context.WithValue(ctx, rollbackKey{}, true)
-}
-
-// admit waits until an operation on a member may start. Operations that run one after another with the returned context
+// admit waits until an operation on a member may start. Operations that run one after another with the returned client
 // do not wait again. The caller must call release.
-func (g *Groups) admit(ctx context.Context, member string) (_ context.Context, release func(), err error) {
-	if ctx.Value(admittedKey{}) == member {
-		return ctx, func() {}, nil
+func (c Client) admit(ctx context.Context, member string) (_ Client, release func(), err error) {
+	if c.admittedMember == member {
+		return c, func() {}, nil
 	}
-	queue := g.capacity.operations
-	if ctx.Value(rollbackKey{}) != nil {
-		queue = g.capacity.rollbacks
-	}
-	waitCtx, cancel := context.WithTimeout(ctx, operationQueueTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationQueueTimeout)
 	defer cancel()
-	if release, err = queue.Acquire(waitCtx, g.admissionRequest(ctx, queue, member)); err != nil {
-		return ctx, nil, fmt.Errorf("%w: %w", errBusy, err)
+	if release, err = c.queue.Acquire(ctx, c.admissionRequest(ctx, c.queue, member)); err != nil {
+		return c, nil, fmt.Errorf("%w: %w", errBusy, err)
 	}
-	return context.WithValue(ctx, admittedKey{}, member), release, nil
+	c.admittedMember = member
+	return c, release, nil
+}
+
+// admitApply is like admit for all operations of an Apply action. It waits until ctx is done.
+func (c Client) admitApply(ctx context.Context, member string) (_ Client, release func(), err error) {
+	request := c.admissionRequest(ctx, c.queue, member)
+	// Use a separate flow, so that the changes and the health checks of one wave do not delay each other.
+	request.Flow += " apply"
+	limited := request
+	limited.MaxPerAccount = applyShareOf(request.MaxPerAccount)
+	releaseApply, err := c.pool.applies.Acquire(ctx, limited)
+	if err != nil {
+		return c, nil, err
+	}
+	releaseOperation, err := c.queue.Acquire(ctx, request)
+	if err != nil {
+		releaseApply()
+		return c, nil, err
+	}
+	c.admittedMember = member
+	return c, func() {
+		releaseOperation()
+		releaseApply()
+	}, nil
 }
 
 // admitGet is like admit for a read, and returns the read to send. If a read cannot start its watch within the time
 // that it would have watched, it reads the object without a watch.
-func (g *Groups) admitGet(ctx context.Context, member string, get *linkv1.Get) (_ context.Context, _ *linkv1.Get,
+func (c Client) admitGet(ctx context.Context, member string, get *linkv1.Get) (_ Client, _ *linkv1.Get,
 	release func(), err error) {
 	if get.GetWaitMs() > 0 {
 		until := time.Now().Add(time.Duration(get.GetWaitMs()) * time.Millisecond)
 		get = proto.CloneOf(get)
-		if release = g.acquireWatch(ctx, member, until); release != nil {
+		if release = c.acquireWatch(ctx, member, until); release != nil {
 			get.WaitMs = uint32(max(time.Until(until)+time.Millisecond-1, 0).Milliseconds())
-			return context.WithValue(ctx, admittedKey{}, member), get, release, nil
+			c.admittedMember = member
+			return c, get, release, nil
 		}
 		get.WaitAfterVersion, get.WaitMs = "", 0
 	}
-	ctx, release, err = g.admit(ctx, member)
-	return ctx, get, release, err
+	c, release, err = c.admit(ctx, member)
+	return c, get, release, err
 }
 
 // acquireWatch returns nil if no watch may start in a member before the deadline.
-func (g *Groups) acquireWatch(ctx context.Context, member string, deadline time.Time) (release func()) {
-	request := g.admissionRequest(ctx, g.capacity.watches, member)
+func (c Client) acquireWatch(ctx context.Context, member string, deadline time.Time) (release func()) {
+	request := c.admissionRequest(ctx, c.pool.watches, member)
 	if request.MaxPerAccount == 0 { // The account's limit is too low to spare an operation.
 		return nil
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	release, _ = g.capacity.watches.Acquire(ctx, request) // After an error, release is nil.
+	release, _ = c.pool.watches.Acquire(ctx, request) // After an error, release is nil.
 	return release
 }
 
 // admissionRequest returns a request in the flow of the caller's group and Orca task.
-func (g *Groups) admissionRequest(ctx context.Context, queue shareQueue, member string) admission.Request {
-	r := admission.Request{Flow: call.GroupOf(ctx) + " " + call.CallerOf(ctx).Execution, Account: member}
-	if processes := g.AgentProcessIDs(member); len(processes) > 0 {
+func (c Client) admissionRequest(ctx context.Context, queue shareQueue, member string) admission.Request {
+	r := admission.Request{Flow: c.options.Group + " " + call.CallerOf(ctx).Execution, Account: member}
+	if processes := c.pool.AgentProcessIDs(member); len(processes) > 0 {
 		r.Agent = processes[0]
 	}
 	maxOperations := defaultAccountOperations
-	if g.MaxOperations != nil {
-		maxOperations = cmp.Or(int(g.MaxOperations(member)), maxOperations)
+	if c.pool.MaxOperations != nil {
+		maxOperations = cmp.Or(int(c.pool.MaxOperations(member)), maxOperations)
 	}
 	r.MaxPerAccount = maxOperations / queue.share
 	return r
-}
-
-// maxMembersPerRollout returns the number of members in which a rollout may run a dry run or an apply. The number is
-// lower on a busy bridge, where further actions would only use memory and delay health checks in the same queue.
-func (c *capacity) maxMembersPerRollout() int {
-	if c.activeMembers.Load() < busyMemberCount {
-		return maxConcurrentMembers
-	}
-	return min(max(maxActiveMembers/int(max(c.runningRollouts.Load(), 1)), minConcurrentMembers), maxConcurrentMembers)
 }

@@ -4,13 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -31,12 +33,12 @@ func (r *slowRunner) add(account string, delta int) {
 	r.maxRunning = max(r.maxRunning, r.running[account])
 }
 
-func (r *slowRunner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (r *slowRunner) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	r.add(account, 1)
 	defer r.add(account, -1)
 	time.Sleep(200 * time.Millisecond)
-	return r.Runner.Run(ctx, account, op, mutation, output)
+	return r.Runner.Run(ctx, account, op, opts, output)
 }
 
 // startOn runs a stage on a bridge in the background. The channel receives its error message.
@@ -56,7 +58,7 @@ func startOn(t *testing.T, g *Groups, s *stage) <-chan string {
 func occupy(t *testing.T, g *Groups, member string) (release func()) {
 	var releases []func()
 	for range defaultAccountOperations / operationShare {
-		_, release, err := g.admit(t.Context(), member)
+		_, release, err := g.pool.Client("shops").admit(t.Context(), member)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,8 +75,8 @@ func TestRollout_ConcurrentRolloutsUseHalfOfAnAccount(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		const maxOperations, rollouts = 8, 12
 		g := w.groups()
-		runner := &slowRunner{Runner: g.Runner, running: map[string]int{}}
-		g.Runner, g.MaxOperations = runner, func(string) uint32 { return maxOperations }
+		runner := &slowRunner{Runner: g.pool.Runner, running: map[string]int{}}
+		g.pool.Runner, g.pool.MaxOperations = runner, func(string) uint32 { return maxOperations }
 		// Start rollouts that watch their canary until they time out. They must not hold up the later ones.
 		var stuck, healthy []<-chan string
 		for i := range rollouts {
@@ -144,16 +146,16 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 		g, start := w.groups(), time.Now()
 		defer occupy(t, g, "shop-00")()
 		get := newGet(plan.Ref{Kind: "deployment", Name: "web"})
-		if _, a := g.getObject(withRollbackCapacity(t.Context()), "shop-00", get); !a.ok() {
+		if _, a := g.pool.RollbackClient("shops").getObject(t.Context(), "shop-00", get); !a.ok() {
 			t.Error(a.errorMessage(nil))
 		}
-		if _, err := g.Run(t.Context(), "shop-00", applyOp, true, io.Discard); err != nil {
+		if _, err := g.Run(t.Context(), "shop-00", applyOp, call.Options{IsMutation: true}, io.Discard); err != nil {
 			t.Error(err)
 		}
 		if synctest.Wait(); time.Since(start) > 0 {
 			t.Errorf("waited for %s", time.Since(start))
 		}
-		_, a := g.getObject(t.Context(), "shop-00", get)
+		_, a := g.pool.Client("shops").getObject(t.Context(), "shop-00", get)
 		expectText(t, a.errorMessage(nil), "busy with other groups")
 	})
 }
@@ -169,8 +171,9 @@ func (hangingBreakerStore) CountFailingAccounts(ctx context.Context, _ time.Dura
 func TestRollout_SlowCircuitBreakerDelaysNoOtherRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g, start := w.groups(), time.Now()
-		g.Breaker.store = hangingBreakerStore{}
-		go g.Breaker.refreshOpenReason(t.Context())
+		g.Guard.Breaker = NewCircuitBreaker(hangingBreakerStore{}, func() int { return 20 }, prometheus.NewRegistry(),
+			slog.New(slog.DiscardHandler))
+		go g.Guard.stopReason(t.Context(), "shops", nil, true)
 		synctest.Wait()
 		var rollouts []<-chan string
 		for i := range 2 * maxConcurrentSaves {
@@ -188,20 +191,21 @@ func TestRollout_SlowCircuitBreakerDelaysNoOtherRollout(t *testing.T) {
 func TestAdmit_BlockedChangesLeaveRoomForReads(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g := w.groups()
-		queue, done := g.newApplyQueue(t.Context())
-		defer done()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
 		var applies sync.WaitGroup
 		defer applies.Wait()
 		for range defaultAccountOperations {
 			applies.Go(func() {
-				queue.run(t.Context(), "shop-00", func(context.Context) rollout.Result {
+				if _, release, err := g.pool.Client("shops").admitApply(ctx, "shop-00"); err == nil {
 					time.Sleep(2 * operationQueueTimeout)
-					return rollout.Result{}
-				})
+					release()
+				}
 			})
 		}
 		synctest.Wait()
-		_, result := g.getObject(t.Context(), "shop-00", newGet(plan.Ref{Kind: "deployment", Name: "web"}))
+		_, result := g.pool.Client("shops").getObject(t.Context(), "shop-00",
+			newGet(plan.Ref{Kind: "deployment", Name: "web"}))
 		expectText(t, result.errorMessage(nil), "")
 	})
 }
@@ -228,7 +232,7 @@ func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
 				}
 				return nil, "", nil
 			}
-			result, err := g.Sync(t.Context(), "shops", nil, false)
+			result, err := g.Syncer.Sync(t.Context(), nil, "shops", nil, false)
 			expectText(t, fmt.Sprint(result.OutdatedKeys, " ", err), want)
 			w.expect(t, webKey, "1 1 2 -", imageField)
 			time.Sleep(busyFor)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -171,15 +172,16 @@ func TestGroups_LimitAndReleaseBufferedOutput(t *testing.T) {
 		}
 		g := w.groups()
 		logs := &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{}}}
-		outcome, err := g.Run(t.Context(), "shops", logs, false, io.Discard)
+		outcome, err := g.Run(t.Context(), "shops", logs, call.Options{}, io.Discard)
 		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
 		if !strings.Contains(problem, "too large to merge") {
 			t.Errorf("%.200s", problem)
 		}
-		if _, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard); err != nil || len(w.changed) != 3 {
+		if _, err := g.Run(t.Context(), "shops", applyOp, call.Options{IsMutation: true}, io.Discard); err != nil ||
+			len(w.changed) != 3 {
 			t.Errorf("a change whose output is long reached %v: %v", w.changed, err)
 		}
-		if held := g.bufferedBytes.Load(); held != 0 {
+		if held := g.Reader.bufferedBytes.Load(); held != 0 {
 			t.Errorf("%d buffered bytes were never released", held)
 		}
 	})

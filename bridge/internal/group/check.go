@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/health"
@@ -27,15 +26,21 @@ const (
 	minJobTimeout = time.Hour
 )
 
-// healthChecker waits until the change is applied to a given member and that member is healthy.
+// healthChecker checks one member during one action of a rollout.
 type healthChecker struct {
-	*execution
-
+	client     Client
 	memberName string
-	detail     *memberDetail
+	policy     readiness.PolicyFunc
+	plan       memberPlan
+	// detail is the caller's copy of the member's detail, which a check updates.
+	detail *memberDetail
+	// isNewRevision reports whether the workload with the given key has a pod template that has yet to prove itself.
+	isNewRevision func(key string) bool
+	// onEarlyFailure is called for a failure that Clouddriver would not have reported yet.
+	onEarlyFailure, onSoakFailure func()
+
 	// steps contains one step for each object: the last step of the plan that changes the object.
-	steps          []checkedStep
-	reportProgress func(rollout.Problem)
+	steps []checkedStep
 }
 
 // checkedStep is a step whose object a health check reads.
@@ -72,17 +77,13 @@ func (o objectStatus) failsBefore(t time.Time) bool {
 
 // waitUntilHealthy waits until every awaited object in a member is healthy and every object still has the rollout's
 // change.
-func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
+func (c *healthChecker) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	report func(rollout.Problem)) (result rollout.Result) {
-	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member), reportProgress: report}
-	defer func() {
-		c.detail.WasHealthy = c.detail.WasHealthy || result.Code == rollout.Success
-		e.setMemberDetail(a.Member, c.detail)
-	}()
+	defer func() { c.detail.WasHealthy = c.detail.WasHealthy || result.Code == rollout.Success }()
 	if c.detail.firstCheckAt.IsZero() {
 		c.detail.firstCheckAt = time.Now()
 	}
-	p, timeout := e.plans[a.Member], a.Timeout
+	p, timeout := c.plan, a.Timeout
 	if p.planningFailed() {
 		return rollout.Result{Problem: p.problem}
 	}
@@ -91,7 +92,8 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 		timeout = max(timeout, minJobTimeout)
 	}
 	// Keep the reads out of the history, which already has the dry run and the change of each object.
-	ctx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), timeout)
+	c.client = c.client.WithRepeatedReads()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	problem := rollout.Problem{Reason: "the resource could not be read"}
 	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
@@ -103,7 +105,7 @@ func (e *execution) waitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 		for until := time.Now().Add(watchTimeout); o.result == nil && ctx.Err() == nil; {
 			if o.problem != problem {
 				problem = o.problem
-				c.reportProgress(problem)
+				report(problem)
 			}
 			if !time.Now().Before(until) {
 				break
@@ -135,7 +137,7 @@ func (c *healthChecker) selectSteps(ctx context.Context, steps []plan.Step) []ch
 
 // needsHealthCheck reports whether the member's policy waits for the object that a step leaves behind.
 func (c *healthChecker) needsHealthCheck(ctx context.Context, step plan.Step) bool {
-	policy := c.groups.HealthPolicy.For(c.memberName)
+	policy := c.policy.For(c.memberName)
 	switch {
 	case step.IsTrafficPatch || step.Op.GetDelete() != nil:
 		return false
@@ -148,7 +150,7 @@ func (c *healthChecker) needsHealthCheck(ctx context.Context, step plan.Step) bo
 	}
 	// A patch or a scale has no manifest, so only the live object shows whether it has opted in. If the object cannot
 	// be read, assume that it has.
-	live, a := c.groups.getObject(ctx, c.memberName, newGet(step.Ref))
+	live, a := c.client.getObject(ctx, c.memberName, newGet(step.Ref))
 	return !a.ok() || policy.ShouldWaitFor(live)
 }
 
@@ -218,7 +220,7 @@ func (c *healthChecker) readHealth(ctx context.Context, step plan.Step, afterVer
 		return o
 	case !c.detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
 		c.updateSoak(key, func(s *soakedObject) { s.Restarts = nil })
-	case !isHealthy && !o.problem.IsDegraded && c.detail.Objects[key].Soak.isOnlyScaling(o.live):
+	case !isHealthy && !o.problem.IsDegraded && isOnlyScaling(c.detail.Objects[key].Soak, o.live):
 		o.result = &rollout.Result{Code: rollout.Success}
 	}
 	if !c.isNewRevision(key) {
@@ -249,7 +251,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 		// Round up, so that the agent does not respond just before a fail-after limit expires.
 		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
 	}
-	live, a := c.groups.getObject(ctx, c.memberName, get)
+	live, a := c.client.getObject(ctx, c.memberName, get)
 	if !a.ok() {
 		// Near the deadline, wait for ctx to end. The agent can abort the read slightly earlier, and that error must
 		// not replace the reason why the object is unhealthy.
@@ -285,7 +287,7 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	for _, cause := range a.outcome.GetCauses() {
 		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.detail.firstCheckAt).Milliseconds()))
 	}
-	status := c.groups.HealthPolicy.For(c.memberName).Assess(live, a.outcome.GetCauses())
+	status := c.policy.For(c.memberName).Assess(live, a.outcome.GetCauses())
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.outcome.GetCauses()) > 0)
 	if mayQuoteSecret && status.Reason != "" {
@@ -297,12 +299,12 @@ func (c *healthChecker) readObjectStatus(ctx context.Context, step plan.Step, af
 	case health.Healthy:
 		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
 			live.NestedObject("status").StringField("phase") == "Succeeded"
-		t.Soak = t.Soak.withHealthyState(live)
+		t.Soak = withHealthyState(t.Soak, live)
 		c.detail.Objects[key] = t
 		return finalResult(rollout.Success, "")
 	case health.Failed:
 		if status.OverridesClouddriver {
-			c.groups.checker.CountRolloutFailure()
+			c.onEarlyFailure()
 		}
 		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
 	}

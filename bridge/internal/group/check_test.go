@@ -97,8 +97,8 @@ func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
 		w.specs[0].SkipAbsent = true
 		w.setBehavior("shop-02", crashingImage)
 		ctx := call.WithCaller(t.Context(), call.Caller{Execution: "release"})
-		resumable := call.WithResumption(ctx, call.Resumption{SendToken: func(string) {}})
-		_, problem := runOn(resumable, w.groups(), applyWeb("1").op(), true)
+		_, problem := runWithOptions(ctx, w.groups(), applyWeb("1").op(),
+			resumable(call.Resumption{SendToken: func(string) {}}))
 		expectText(t, problem, "")
 		w.setConnected("shop-02", false)
 		get := inNamespace("-o json get deployment web").op()
@@ -178,7 +178,7 @@ func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
 	for _, name := range []string{"shared buffer is full", "response is too large", "response is empty"} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			g, output := w.groups(), ""
-			g.bufferedBytes.Store(limits.GroupOutputBytes)
+			g.Reader.bufferedBytes.Store(limits.GroupOutputBytes)
 			if name == "response is too large" {
 				output = strings.Repeat("x", limits.ObjectBytes+1)
 			}
@@ -189,7 +189,8 @@ func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
 				w.kubectl(member, applyWeb(crashingImage))
 				return doneOutcome(), output, nil
 			}
-			outcome, err := g.Run(t.Context(), "shops", applyWeb(crashingImage).op(), true, io.Discard)
+			outcome, err := g.Run(t.Context(), "shops", applyWeb(crashingImage).op(), call.Options{IsMutation: true},
+				io.Discard)
 			expectText(t, (&memberResult{outcome: outcome, err: err}).errorMessage(nil), "shop-00: not healthy")
 			w.expect(t, webKey, "crash - -", imageField)
 		})

@@ -25,7 +25,7 @@ const (
 
 // CircuitBreakerStore counts the accounts whose latest change failed. It is implemented by store.Store.
 type CircuitBreakerStore interface {
-	CountFailingAccounts(ctx context.Context, timeoutCtx time.Duration) (changed, failing int, err error)
+	CountFailingAccounts(ctx context.Context, window time.Duration) (changed, failing int, err error)
 	ResetCircuitBreaker(ctx context.Context, actor string) error
 }
 

@@ -11,6 +11,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -46,17 +47,18 @@ func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		outcome, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard)
+		outcome, err := g.Run(t.Context(), "shops", applyOp, call.Options{IsMutation: true}, io.Discard)
 		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(applyOp)
 		if len(w.changed) != 1 || !strings.Contains(problem, "stopped in wave 1 of 3") ||
 			!strings.Contains(problem, "failed in 9 of the 10") {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
 		w.intercept = nil
-		if err := g.Breaker.Reset(t.Context(), "ada"); err != nil || g.Breaker.OpenReason() != "" || w.breakerResets != 1 {
-			t.Errorf("%v: %s", err, g.Breaker.OpenReason())
+		if err := g.Guard.Breaker.Reset(t.Context(), "ada"); err != nil || g.Guard.Breaker.OpenReason() != "" || w.breakerResets != 1 {
+			t.Errorf("%v: %s", err, g.Guard.Breaker.OpenReason())
 		}
-		if outcome, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard); err != nil ||
+		if outcome, err := g.Run(t.Context(), "shops", applyOp, call.Options{IsMutation: true},
+			io.Discard); err != nil ||
 			len(outcome.GetFailures()) > 0 || len(w.changed) != 31 {
 			t.Errorf("changed %v: %v %v", w.changed, outcome, err)
 		}
@@ -65,7 +67,7 @@ func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 			want float64
 		}{{rollout.Complete, 1}, {rollout.Stopped, 1}, {rollout.Rejected, 0}, {rollout.Partial, 0}} {
 			var metric dto.Metric
-			if err := g.metrics.rolloutsByOutcome.WithLabelValues(string(c.end)).Write(&metric); err != nil ||
+			if err := g.Supervisor.Outcomes.WithLabelValues(string(c.end)).Write(&metric); err != nil ||
 				metric.GetCounter().GetValue() != c.want {
 				t.Errorf("%s: %v %v, want %v", c.end, &metric, err, c.want)
 			}
@@ -77,7 +79,7 @@ func TestCircuitBreaker_PollsFailureCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(1)
 		w.changedAccounts, w.failingAccounts = 10, 10
-		breaker := w.groups().Breaker
+		breaker := w.groups().Guard.Breaker
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- breaker.Run(ctx) }()

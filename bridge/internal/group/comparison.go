@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -26,19 +28,44 @@ const (
 	maxConcurrentComparisons = 4
 )
 
+// comparerOptions configures a Comparer.
+type comparerOptions struct {
+	Directory    *Directory
+	Pool         *Pool
+	DesiredState *DesiredState
+}
+
+// Comparer runs the previews and drift checks of all groups.
+type Comparer struct {
+	comparerOptions
+
+	comparisons comparisonCounter
+	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
+	// not fit in listBytes takes comparisonListSlot.
+	comparisonSlots, comparisonListSlot chan struct{}
+	listBytes                           atomic.Int64
+}
+
+// newComparer returns a Comparer.
+func newComparer(opts comparerOptions, metrics prometheus.Registerer) *Comparer {
+	return &Comparer{comparerOptions: opts, comparisons: newComparisonCounter(metrics),
+		comparisonSlots: make(chan struct{}, maxConcurrentComparisons), comparisonListSlot: make(chan struct{}, 1)}
+}
+
 // comparison is one preview or drift check.
 type comparison struct {
-	groups  *Groups
-	members []string
+	comparer *Comparer
+	members  []string
 	// states has the state of each member, until that member has been compared.
 	states []*memberComparison
 }
 
 // memberComparison is a preview or a drift check of one member. It only reads and runs dry runs.
 type memberComparison struct {
-	ctx    context.Context
-	groups *Groups
-	member string
+	ctx      context.Context
+	comparer *Comparer
+	client   Client
+	member   string
 	// versions has an entry for the key of each versioned manifest of a preview.
 	versions map[string]*memberVersions
 	// autoscalers caches the autoscalers of the last namespace of a drift check.
@@ -54,22 +81,24 @@ type resourceResult struct {
 }
 
 // startComparison waits until a preview or a drift check may start. The caller must call done.
-func (g *Groups) startComparison(ctx context.Context, members []string) (_ *comparison, done func(), err error) {
-	ctx, cancel := context.WithTimeout(call.WithPreview(ctx), comparisonTimeout)
+func (cr *Comparer) startComparison(ctx context.Context, group string,
+	members []string) (_ *comparison, done func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	select {
-	case g.capacity.comparisonSlots <- struct{}{}:
+	case cr.comparisonSlots <- struct{}{}:
 	case <-ctx.Done():
 		cancel()
 		return nil, nil, fmt.Errorf("the bridge is busy with other diffs and drift checks: %w", ctx.Err())
 	}
-	run := &comparison{groups: g, members: members}
+	run := &comparison{comparer: cr, members: members}
 	for _, member := range members {
 		run.states = append(run.states,
-			&memberComparison{ctx: ctx, groups: g, member: member, versions: map[string]*memberVersions{}})
+			&memberComparison{ctx: ctx, comparer: cr, client: cr.Pool.PreviewClient(group), member: member,
+				versions: map[string]*memberVersions{}})
 	}
 	return run, func() {
 		cancel()
-		<-g.capacity.comparisonSlots
+		<-cr.comparisonSlots
 	}, nil
 }
 
@@ -102,7 +131,7 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 		return nil, err
 	}
 	report := collector.Report()
-	run.groups.comparisons.record(command, report)
+	run.comparer.comparisons.record(command, report)
 	return report, nil
 }
 
@@ -131,7 +160,7 @@ func (c *memberComparison) recordFailure(a memberResult, secret bool) diff.Resul
 
 // dryRun returns the object that an operation would leave. The object is nil if the dry run failed.
 func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a memberResult) {
-	if a = c.groups.runWithReadTimeout(c.ctx, c.member, plan.AsDryRun(op), newObjectBuffer()); a.ok() {
+	if a = c.client.runWithReadTimeout(c.ctx, c.member, plan.AsDryRun(op), newObjectBuffer()); a.ok() {
 		expected, a.err = a.decodeObject()
 	}
 	return expected, a

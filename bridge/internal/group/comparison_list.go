@@ -1,8 +1,6 @@
 package group
 
 import (
-	"encoding/json"
-
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -10,14 +8,14 @@ import (
 
 // This file lists objects for previews and drift checks within a fixed amount of memory. The lists of all comparisons
 // share limits.ObjectBytes. A list that does not fit is repeated with a buffer of its own, one list at a time. These
-// lists do not count toward Groups.bufferedBytes, so that a diff cannot make the read of a pipeline fail.
+// lists do not count toward the limit of package query, so that a diff cannot make the read of a pipeline fail.
 
 // forEachObject calls visit for each object of a kind in a namespace. visit must keep only what it needs of an object.
 func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan.Object)) memberResult {
 	op := &linkv1.Operation{Caller: callerOf(c.ctx),
 		Operation: &linkv1.Operation_List{List: &linkv1.List{Kinds: []string{kind}, Namespace: namespace}}}
-	shared := c.groups.capacity
-	result := c.visitList(op, &limitedBuffer{sharedByteCount: &shared.listBytes, maxBytes: limits.ObjectBytes}, visit)
+	shared := c.comparer
+	result := c.visitList(op, newBuffer(&shared.listBytes, limits.ObjectBytes), visit)
 	if !result.truncated {
 		return result
 	}
@@ -33,27 +31,10 @@ func (c *memberComparison) forEachObject(kind, namespace string, visit func(plan
 // visitList runs a list and decodes one object at a time. The result has no output, because its memory is released.
 func (c *memberComparison) visitList(op *linkv1.Operation, buffer *limitedBuffer,
 	visit func(plan.Object)) memberResult {
-	result := c.groups.runWithReadTimeout(c.ctx, c.member, op, buffer)
-	output := result.output
-	result.output = nil
-	defer buffer.sharedByteCount.Add(-int64(len(output)))
-	var list struct{ Items []json.RawMessage }
-	switch {
-	case result.isNotFound():
+	result := c.client.runWithReadTimeout(c.ctx, c.member, op, buffer)
+	defer buffer.sharedByteCount.Add(-int64(len(result.output)))
+	if result.isNotFound() {
 		return successResult(c.member)
-	case !result.ok():
-	case result.truncated:
-		result.err = errOutputTooLong
-	case json.Unmarshal(output, &list) != nil:
-		result.err = errNotAnObject
-	default:
-		for _, item := range list.Items {
-			o, err := plan.Decode(item)
-			if err != nil {
-				return memberResult{member: c.member, err: errNotAnObject}
-			}
-			visit(o)
-		}
 	}
-	return result
+	return result.visitItems(visit)
 }

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -20,15 +19,15 @@ type DefinitionPreview struct {
 }
 
 // PreviewDefinition compares a spec with the current group of the same name, if there is one.
-func (g *Groups) PreviewDefinition(ctx context.Context, spec *groupspec.Spec) (DefinitionPreview, error) {
-	all, complete := g.Accounts.List()
+func (in Inspector) PreviewDefinition(canView Visibility, spec *groupspec.Spec) (DefinitionPreview, error) {
+	all, complete := in.Directory.Accounts.List()
 	if !complete {
 		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
 	}
 	p := DefinitionPreview{State: State{Name: spec.Name}}
-	_, p.HiddenReason = g.visibleAccount(spec, all)
+	_, p.HiddenReason = in.Directory.visibleAccount(spec, all)
 	p.setWaves(spec, membersOf(spec, all), true)
-	current := g.findSpec(spec.Name)
+	current := in.Directory.findSpec(spec.Name)
 	for i := range all {
 		name := all[i].Declaration.GetName()
 		switch was, is := current != nil && isMember(current, &all[i]), isMember(spec, &all[i]); {
@@ -40,20 +39,19 @@ func (g *Groups) PreviewDefinition(ctx context.Context, spec *groupspec.Spec) (D
 	}
 	slices.Sort(p.Added)
 	slices.Sort(p.Removed)
-	canView, _ := visibilityOf(ctx)
-	names := slices.DeleteFunc(accountNames(all), func(name string) bool { return !canView(name) })
+	names := slices.DeleteFunc(accountNames(all), func(name string) bool { return canView != nil && !canView(name) })
 	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
-		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), g.valueWarnings(spec))
+		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), in.valueWarnings(spec))
 	return p, nil
 }
 
 // DefinitionWarnings returns the likely mistakes in the waves and values of a group.
-func (g *Groups) DefinitionWarnings(name string) []string {
-	spec := g.findSpec(name)
+func (in Inspector) DefinitionWarnings(name string) []string {
+	spec := in.Directory.findSpec(name)
 	if spec == nil {
 		return nil
 	}
-	return append(spec.WaveWarnings(), g.valueWarnings(spec)...)
+	return append(spec.WaveWarnings(), in.valueWarnings(spec)...)
 }
 
 // unmatchedPatterns returns warnings about the patterns that match no account. noun describes one pattern.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -34,6 +35,18 @@ type DesiredStateStore interface {
 	IsGroupObjectCurrent(ctx context.Context, group, object string) (bool, error)
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
 	PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error
+	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)
+	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
+}
+
+// DesiredState reads and writes the last deployed manifests of all groups.
+type DesiredState struct {
+	DesiredStateStore
+
+	Encrypter Encrypter
+	Directory *Directory
+	Journal   *Journal
+	Log       *slog.Logger
 }
 
 func desiredStateEncryptionContext(group, object string) string {
@@ -45,72 +58,87 @@ func desiredStateEncryptionContext(group, object string) string {
 //
 // updateDesiredState is idempotent and runs before each journal write. A rollout therefore cannot start or succeed
 // until the desired state is updated.
-func (e *execution) updateDesiredState(ctx context.Context, state rollout.State) error {
-	if e.isSync || state.StartedWaveCount == 0 {
+func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) error {
+	if s.isSync || state.StartedWaveCount == 0 {
 		return nil
 	}
 	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
-		return m.Changed && m.Phase != rollout.Failed && !e.plans[m.Name].planningFailed()
+		return m.Changed && m.Phase != rollout.Failed && !s.plans[m.Name].planningFailed()
 	})
 	var steps []plan.Step
 	if i >= 0 {
-		steps = e.plans[state.Members[i].Name].Steps
+		steps = s.plans[state.Members[i].Name].Steps
 	}
-	e.mu.Lock()
-	outdated := e.detail.ObjectsMarkedOutdated
-	e.mu.Unlock()
-	if !outdated {
-		if err := e.markOutdated(ctx, steps); err != nil {
+	s.mu.Lock()
+	outdated := s.detail.ObjectsMarkedOutdated
+	s.mu.Unlock()
+	update := s.DesiredState.newUpdate(s.planSet, s.lease.Row.User)
+	// A restart, pause or resume leaves the stored manifest valid.
+	keepsManifest := len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil ||
+		steps[0].Op.GetRolloutPause() != nil || steps[0].Op.GetRolloutResume() != nil)
+	if !outdated && !keepsManifest {
+		wasCurrent, err := update.markOutdated(ctx, steps, s.claimedObjects())
+		if err != nil {
 			return err
 		}
+		s.mu.Lock()
+		s.detail.ObjectsMarkedOutdated, s.detail.ObjectWasUpToDate = true, wasCurrent
+		s.mu.Unlock()
 	}
 	if !state.Outcome.Succeeded() {
 		return nil
 	}
 	// Write a heartbeat first, so that a newer rollout keeps waiting for this rollout. If a newer rollout has already
 	// requested a stop, store nothing, because its desired state takes precedence.
-	if err := e.writeJournal(ctx, rollout.Save{}); err != nil {
+	if err := s.writeJournal(ctx, rollout.Save{}); err != nil {
 		return err
 	}
-	if signals, err := e.groups.Journal.RolloutSignals(ctx, e.id); err != nil || signals.StopReason != "" {
+	if signals, err := s.Journal.RolloutSignals(ctx, s.id); err != nil || signals.StopReason != "" {
 		return err
 	}
-	return e.storeDesiredState(ctx, state, steps)
+	s.mu.Lock()
+	deleted, wasCurrent := slices.Sorted(maps.Keys(s.detail.DeletedObjects)), s.detail.ObjectWasUpToDate
+	s.mu.Unlock()
+	return update.storeDesiredState(ctx, state, steps, deleted, wasCurrent)
 }
 
-// markOutdated marks every object that the rollout changes as outdated.
-func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err error) {
-	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
-		steps[0].Op.GetRolloutResume() != nil) {
-		return nil // A restart, pause or resume leaves the stored manifest valid.
-	}
-	wasCurrent := false
+// desiredUpdate writes the changes of one rollout to the desired state.
+type desiredUpdate struct {
+	*planSet
+
+	state *DesiredState
+	user  string
+}
+
+// newUpdate returns the update for a user's rollout of the given plans.
+func (s *DesiredState) newUpdate(plans *planSet, user string) *desiredUpdate {
+	return &desiredUpdate{planSet: plans, state: s, user: user}
+}
+
+// markOutdated marks every object that the rollout changes as outdated. If the rollout is a scale, it reports whether
+// the object was up to date.
+func (u *desiredUpdate) markOutdated(ctx context.Context, steps []plan.Step,
+	claims map[string]string) (wasCurrent bool, err error) {
 	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
-		if wasCurrent, err = e.groups.DesiredState.IsGroupObjectCurrent(ctx, e.spec.Name,
+		if wasCurrent, err = u.state.IsGroupObjectCurrent(ctx, u.spec.Name,
 			steps[0].Ref.Key()); err != nil {
-			return err
+			return false, err
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(desiredStateKeys(e.claimedObjects()))) {
-		if err := e.groups.DesiredState.MarkGroupObjectStale(ctx, e.spec.Name, key); err != nil {
-			return err
+	for _, key := range slices.Sorted(maps.Keys(desiredStateKeys(claims))) {
+		if err := u.state.MarkGroupObjectStale(ctx, u.spec.Name, key); err != nil {
+			return false, err
 		}
 	}
-	if err := e.addOutdatedObjects(ctx); err != nil {
-		return err
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.detail.ObjectsMarkedOutdated, e.detail.ObjectWasUpToDate = true, wasCurrent
-	return nil
+	return wasCurrent, u.addOutdatedObjects(ctx)
 }
 
 // addOutdatedObjects adds the objects that the rollout deploys for the first time to the desired state, as outdated. A
 // drift check therefore reports them even if their manifests are never stored.
-func (e *execution) addOutdatedObjects(ctx context.Context) error {
+func (u *desiredUpdate) addOutdatedObjects(ctx context.Context) error {
 	added := map[string]bool{}
-	for _, member := range e.members {
-		p := e.plans[member].Plan
+	for _, member := range u.members {
+		p := u.plans[member].Plan
 		if p == nil {
 			continue
 		}
@@ -125,11 +153,11 @@ func (e *execution) addOutdatedObjects(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			row, err := e.newDesiredRow(key, op)
+			row, err := u.newDesiredRow(key, op)
 			if err != nil {
 				return err
 			}
-			if err := e.groups.DesiredState.AddOutdatedGroupObject(ctx, row); err != nil {
+			if err := u.state.AddOutdatedGroupObject(ctx, row); err != nil {
 				return err
 			}
 		}
@@ -152,13 +180,12 @@ func identityOperation(step plan.Step) (*linkv1.Operation, error) {
 }
 
 // storeDesiredState writes the changes of a successful rollout to the desired state. An object that was patched or
-// rolled back stays outdated.
-func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, steps []plan.Step) error {
-	e.mu.Lock()
-	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.DeletedObjects)), e.detail.ObjectWasUpToDate
-	e.mu.Unlock()
+// rolled back stays outdated. deleted has the keys of the deleted objects, and wasCurrent is the result of
+// markOutdated.
+func (u *desiredUpdate) storeDesiredState(ctx context.Context, state rollout.State, steps []plan.Step,
+	deleted []string, wasCurrent bool) error {
 	for _, key := range deleted {
-		if err := e.groups.DesiredState.DeleteGroupObject(ctx, e.spec.Name, key); err != nil {
+		if err := u.state.DeleteGroupObject(ctx, u.spec.Name, key); err != nil {
 			return err
 		}
 	}
@@ -166,12 +193,12 @@ func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, 
 		var err error
 		switch key := step.Ref.Key(); {
 		case step.Op.GetScale() != nil && wasCurrent:
-			err = e.groups.DesiredState.ScaleGroupObject(ctx, e.spec.Name, key, step.Op.GetScale().GetReplicas())
+			err = u.state.ScaleGroupObject(ctx, u.spec.Name, key, step.Op.GetScale().GetReplicas())
 		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
 			len(key) <= maxObjectKeyLength:
 			var hasValues bool
-			if hasValues, err = e.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
-				err = e.storeManifest(ctx, state, key, step)
+			if hasValues, err = u.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
+				err = u.storeManifest(ctx, state, key, step)
 			}
 		}
 		if err != nil {
@@ -182,8 +209,8 @@ func (e *execution) storeDesiredState(ctx context.Context, state rollout.State, 
 }
 
 // storeManifest stores a step's operation in the desired state.
-func (e *execution) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
-	op, isTemplate, err := e.desiredOperation(state, step)
+func (u *desiredUpdate) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
+	op, isTemplate, err := u.desiredOperation(state, step)
 	if op == nil || err != nil {
 		return err
 	}
@@ -191,19 +218,19 @@ func (e *execution) storeManifest(ctx context.Context, state rollout.State, key 
 	if op.Caller = nil; isTemplate {
 		op = wrapTemplate(op)
 	}
-	row, err := e.newDesiredRow(key, op)
+	row, err := u.newDesiredRow(key, op)
 	if err != nil {
 		return err
 	}
-	return e.groups.DesiredState.PutGroupObject(ctx, row)
+	return u.state.PutGroupObject(ctx, row)
 }
 
 // newDesiredRow returns the row that stores an operation. The operation is encrypted, because it may contain a Secret.
-func (e *execution) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
-	row := store.GroupObject{Group: e.spec.Name, Object: key, User: e.journalRow.User}
+func (u *desiredUpdate) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
+	row := store.GroupObject{Group: u.spec.Name, Object: key, User: u.user}
 	content, err := proto.Marshal(op)
 	if err == nil {
-		row.EncryptedManifest, err = e.groups.Encrypter.Encrypt(desiredStateEncryptionContext(row.Group, key), content)
+		row.EncryptedManifest, err = u.state.Encrypter.Encrypt(desiredStateEncryptionContext(row.Group, key), content)
 	}
 	return row, err
 }

@@ -5,15 +5,14 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file compares a member's live object with the desired state, for a sync or a drift check.
 
 // compareWithDesired records in state how a member's live object, which may be nil, relates to the desired object.
-func (s *syncPlanner) compareWithDesired(ctx context.Context, o *desiredObject, member string, live plan.Object,
+func (s *syncPlanner) compareWithDesired(ctx context.Context, o *syncObject, member string, live plan.Object,
 	state *memberObjectState) {
-	step, err := s.groups.desiredStepFor(ctx, s.spec, o, member)
+	step, err := s.syncer.DesiredState.desiredStepFor(ctx, s.spec, o.desiredObject, member)
 	if state.step, state.hasDesiredManifest = step, o.wasAppliedTo(live, step.Manifest); state.hasDesiredManifest {
 		state.appliedOp = step.Op
 		return
@@ -32,40 +31,15 @@ func (s *syncPlanner) compareWithDesired(ctx context.Context, o *desiredObject, 
 	}
 }
 
-// wasAppliedTo reports whether manifest is the last one that was applied to a live object. manifest is the desired
-// manifest with some member's values, or nil.
-func (o *desiredObject) wasAppliedTo(live, manifest plan.Object) bool {
-	return live != nil && manifest != nil &&
-		(live.WasAppliedFrom(manifest) || usesSourceCapacity(o.step) && live.HasContent(manifest))
-}
-
-// withEarlierValues returns the operation that a live object was applied from, if that was the object's template with
-// other values. Otherwise, it returns nil.
-func (o *desiredObject) withEarlierValues(live plan.Object) *linkv1.Operation {
-	if o.template == nil || live == nil {
-		return nil
-	}
-	applied := live.LastApplied()
-	if applied == nil {
-		applied = live
-	}
-	manifest := o.template.WithValuesOf(applied)
-	if !o.wasAppliedTo(live, manifest) {
-		return nil
-	}
-	op, _ := plan.WithManifest(o.step.Op, manifest) // A decoded manifest can always be encoded.
-	return op
-}
-
 // isSupersededVersion reports whether another version of a versioned object was deployed after it. objects must be in
 // the order of their last deploy.
-func isSupersededVersion(o *desiredObject, objects []*desiredObject) bool {
+func isSupersededVersion(o *syncObject, objects []*syncObject) bool {
 	baseKey := func(step plan.Step) string {
 		step.Ref.Name, _, _ = step.Manifest.Version()
 		return step.Ref.Key()
 	}
 	return o.step.Manifest.IsVersioned() &&
-		slices.ContainsFunc(objects[slices.Index(objects, o)+1:], func(later *desiredObject) bool {
+		slices.ContainsFunc(objects[slices.Index(objects, o)+1:], func(later *syncObject) bool {
 			return later.step.Manifest.IsVersioned() && baseKey(later.step) == baseKey(o.step)
 		})
 }

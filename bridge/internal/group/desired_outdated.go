@@ -18,38 +18,40 @@ const unknownOutdatedCause = "the stored state is outdated because of a patch, a
 
 // explainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
 // read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
-func (g *Groups) explainOutdated(ctx context.Context, group string, keys []string) map[string]string {
-	causes, err := g.findOutdatedCauses(ctx, group, keys)
+func (s *DesiredState) explainOutdated(ctx context.Context, canView Visibility, group string,
+	keys []string) map[string]string {
+	causes, err := s.findOutdatedCauses(ctx, canView, group, keys)
 	if err != nil {
-		g.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
+		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
 	}
 	return causes
 }
 
-func (g *Groups) findOutdatedCauses(ctx context.Context, group string, keys []string) (map[string]string, error) {
+func (s *DesiredState) findOutdatedCauses(ctx context.Context, canView Visibility, group string,
+	keys []string) (map[string]string, error) {
 	causes := map[string]string{}
 	if len(keys) == 0 {
 		return causes, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.RecentRollouts(ctx, group, maxRollbackCandidates)
+	rows, err := s.Journal.RecentRollouts(ctx, group, maxRollbackCandidates)
 	if err != nil {
 		return causes, err
 	}
-	rollbacks, err := g.findRollbacks(ctx, rows)
+	rollbacks, err := s.Journal.findRollbacks(ctx, rows)
 	if err != nil {
 		return causes, err
 	}
 	for i := 0; i < len(rows) && len(causes) < len(keys); i++ {
-		r, err := g.findRecord(ctx, rows[i].ID)
+		r, err := s.Journal.findRecord(ctx, rows[i].ID)
 		if err != nil {
 			return causes, err
 		}
-		if r == nil || !r.detail.ObjectsMarkedOutdated || !CanViewMembers(ctx, r.state.Members) {
+		if r == nil || !r.detail.ObjectsMarkedOutdated || !CanViewMembers(canView, r.state.Members) {
 			continue
 		}
-		cause := r.outdatedCause(rollbacks[r.row.ID])
+		cause := outdatedCause(r, rollbacks[r.row.ID])
 		for key := range desiredStateKeys(r.detail.ClaimedObjects) {
 			if cause != "" && causes[key] == "" && slices.Contains(keys, key) {
 				causes[key] = cause
@@ -61,7 +63,7 @@ func (g *Groups) findOutdatedCauses(ctx context.Context, group string, keys []st
 
 // outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
 // rollout. report is the rollout's rollback, or nil.
-func (r *journalRecord) outdatedCause(report *rollback.Report) string {
+func outdatedCause(r *journalRecord, report *rollback.Report) string {
 	const deploy = "deploy the version that you want"
 	id, command := r.row.ID, RollbackCommand(r.row.Group, r.row.ID)
 	switch {

@@ -3,12 +3,10 @@ package group
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
-	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
@@ -32,9 +30,9 @@ func unwrapTemplate(stored *linkv1.Operation) (op *linkv1.Operation, isTemplate 
 
 // desiredOperation returns the operation to store for a step of a member's plan, without any values of that member. It
 // returns nil if there is no such operation, and the object then stays outdated.
-func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *linkv1.Operation, isTemplate bool,
+func (u *desiredUpdate) desiredOperation(state rollout.State, step plan.Step) (op *linkv1.Operation, isTemplate bool,
 	err error) {
-	if e.values == nil {
+	if u.values == nil {
 		return step.Op, false, nil
 	}
 	key := step.Ref.Key()
@@ -43,7 +41,7 @@ func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *l
 	var shared plan.Step
 	checked := map[*plan.Plan]bool{nil: true}
 	for _, m := range state.Members {
-		p := e.plans[m.Name].Unsubstituted()
+		p := u.plans[m.Name].Unsubstituted()
 		if !m.Changed || checked[p] {
 			continue
 		}
@@ -55,8 +53,8 @@ func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *l
 			return nil, false, nil
 		}
 	}
-	if e.replanEachWave && usesSourceCapacity(shared) {
-		if shared = withReplicasOf(shared, e.newMemberPlan.FindManifestStep(key)); shared.Op == nil {
+	if u.replanEachWave && usesSourceCapacity(shared) {
+		if shared = withReplicasOf(shared, u.newMemberPlan.FindManifestStep(key)); shared.Op == nil {
 			return nil, false, nil
 		}
 		shared.Op, err = plan.WithManifest(shared.Op, shared.Manifest)
@@ -66,8 +64,8 @@ func (e *execution) desiredOperation(state rollout.State, step plan.Step) (op *l
 
 // mayHaveSelectorValues reports whether Clouddriver may have copied a member's values from the selector of a live
 // Service into a step's manifest. The current members can agree on such a value although a later member has another.
-func (e *execution) mayHaveSelectorValues(ctx context.Context, steps []plan.Step, step plan.Step) (bool, error) {
-	if e.values == nil {
+func (u *desiredUpdate) mayHaveSelectorValues(ctx context.Context, steps []plan.Step, step plan.Step) (bool, error) {
+	if u.values == nil {
 		return false, nil
 	}
 	services := map[string]string{}
@@ -81,10 +79,10 @@ func (e *execution) mayHaveSelectorValues(ctx context.Context, steps []plan.Step
 	if len(services) == 0 {
 		return false, nil
 	}
-	rows, err := e.groups.Rollbacks.FindGroupObjects(ctx, e.spec.Name,
+	rows, err := u.state.FindGroupObjects(ctx, u.spec.Name,
 		slices.Sorted(maps.Keys(desiredStateKeys(services))))
 	return slices.ContainsFunc(rows, func(row store.GroupObject) bool {
-		service, err := (&syncPlanner{groups: e.groups, spec: e.spec}).decodeObject(ctx, row)
+		service, err := u.state.decodeDesired(ctx, u.spec, row)
 		if err != nil || row.UntrackedChangeCount > 0 {
 			return true // The selector is unknown.
 		}
@@ -112,21 +110,4 @@ func withReplicasOf(step, other plan.Step) plan.Step {
 func usesSourceCapacity(step plan.Step) bool {
 	return step.Manifest.Annotation("strategy.spinnaker.io/use-source-capacity") == "true" &&
 		step.Ref.HasKind("deployment", "replicaSet", "statefulSet")
-}
-
-// desiredStepFor returns the step that applies a desired object to a member, with the member's current values.
-func (g *Groups) desiredStepFor(ctx context.Context, spec *groupspec.Spec, o *desiredObject,
-	member string) (plan.Step, error) {
-	if o.template == nil {
-		return o.step, nil
-	}
-	if !spec.Substitute {
-		return plan.Step{}, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
-			"enable substitution or deploy the resource again")
-	}
-	p, err := o.template.Render(g.lookupFor(ctx, spec, member))
-	if err != nil {
-		return plan.Step{}, err
-	}
-	return p.Steps[0], nil
 }

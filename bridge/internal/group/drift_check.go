@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -38,21 +37,11 @@ type deployedObject struct {
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If
 // accounts is empty, it checks all members. The report has confidential values (diff.Privileged).
-func (g *Groups) Drift(ctx context.Context, name string, accounts []string) (*diff.Report, error) {
-	ctx = call.WithGroup(ctx, name)
-	spec := g.findSpec(name)
-	if spec == nil {
-		return nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
-	}
-	all, complete := g.Accounts.List()
-	if !complete {
-		return nil, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
-	}
-	members := accountNames(membersOf(spec, all))
-	for _, account := range accounts {
-		if !slices.Contains(members, account) {
-			return nil, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
-		}
+func (cr *Comparer) Drift(ctx context.Context, canView Visibility, name string,
+	accounts []string) (*diff.Report, error) {
+	spec, members, err := cr.Directory.requireMembers(name, accounts)
+	if err != nil {
+		return nil, err
 	}
 	if len(accounts) > 0 {
 		members = slices.Compact(slices.Sorted(slices.Values(accounts)))
@@ -60,12 +49,12 @@ func (g *Groups) Drift(ctx context.Context, name string, accounts []string) (*di
 	if len(members) == 0 {
 		return nil, fmt.Errorf("group %q: %w", name, ErrEmptyGroup)
 	}
-	run, done, err := g.startComparison(ctx, members)
+	run, done, err := cr.startComparison(ctx, name, members)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
 	defer done()
-	objects, err := g.loadDeployedObjects(ctx, spec)
+	objects, err := cr.loadDeployedObjects(ctx, canView, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
@@ -80,10 +69,11 @@ func (g *Groups) Drift(ctx context.Context, name string, accounts []string) (*di
 
 // loadDeployedObjects returns the objects of a group's desired state. Of a versioned object, it returns only the
 // version that was deployed last, because Spinnaker disables and deletes the other versions.
-func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) ([]deployedObject, error) {
+func (cr *Comparer) loadDeployedObjects(ctx context.Context, canView Visibility,
+	spec *groupspec.Spec) ([]deployedObject, error) {
 	queryCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.DesiredState.GroupObjects(queryCtx, spec.Name, store.MaxGroupObjects)
+	rows, err := cr.DesiredState.GroupObjects(queryCtx, spec.Name, store.MaxGroupObjects)
 	if err != nil {
 		return nil, err
 	}
@@ -91,12 +81,12 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 	var outdatedKeys []string
 	seenVersions := map[string]bool{}
 	for _, row := range slices.Backward(rows) {
-		desired, err := (&syncPlanner{groups: g, spec: spec}).decodeObject(ctx, row)
-		if desired == nil {
+		stored, err := cr.DesiredState.decodeDesired(ctx, spec, row)
+		if stored == nil {
 			return nil, fmt.Errorf("resource %s: %w", row.Object, err)
 		}
-		o, base := deployedObject{desiredObject: desired}, desired.step.Ref
-		if name, _, isVersioned := desired.step.Manifest.Version(); isVersioned {
+		o, base := deployedObject{desiredObject: stored}, stored.step.Ref
+		if name, _, isVersioned := stored.step.Manifest.Version(); isVersioned {
 			if base.Name = name; seenVersions[base.Key()] {
 				continue
 			}
@@ -112,7 +102,7 @@ func (g *Groups) loadDeployedObjects(ctx context.Context, spec *groupspec.Spec) 
 		}
 		objects = append(objects, o)
 	}
-	causes := g.explainOutdated(ctx, spec.Name, outdatedKeys)
+	causes := cr.DesiredState.explainOutdated(ctx, canView, spec.Name, outdatedKeys)
 	for i, o := range objects {
 		if slices.Contains(outdatedKeys, o.key) {
 			objects[i].problem = cmp.Or(causes[o.key], unknownOutdatedCause)
@@ -140,16 +130,16 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 	if o.problem != "" {
 		return diff.Result{Action: diff.Unknown, Note: o.problem}
 	}
-	step, err := c.groups.desiredStepFor(c.ctx, spec, o.desiredObject, c.member)
+	step, err := c.comparer.DesiredState.desiredStepFor(c.ctx, spec, o.desiredObject, c.member)
 	if err == nil {
-		err = c.groups.validateScope(c.ctx, c.member, o.plan)
+		err = c.comparer.Directory.validateScope(c.ctx, c.member, o.plan)
 	}
 	if err != nil {
 		return diff.Result{Action: diff.Unknown, Note: err.Error()}
 	}
 	get := newGet(step.Ref)
 	get.ManagedFields = true
-	live, a := c.groups.getObject(c.ctx, c.member, get)
+	live, a := c.client.getObject(c.ctx, c.member, get)
 	switch {
 	case !a.ok():
 		return c.recordFailure(a, step.MayTouchSecret)

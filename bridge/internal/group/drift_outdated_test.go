@@ -37,7 +37,7 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deploy(applyWeb("1")))
 			c.change(t, w)
-			report, err := w.groups().Drift(t.Context(), "shops", nil)
+			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)
 			expectText(t, strings.Join(report.Summary(), "\n"), c.want)
 		})

@@ -12,49 +12,51 @@ import (
 
 // This file runs the state machine and dispatches its actions.
 
+// suspendTimeout is how long an owner waits for its running writes before it gives up its lease.
+const suspendTimeout = 10 * time.Second
+
 const (
 	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
 	deadlineMargin = 5 * time.Second
-	// suspendTimeout is how long a rollout waits for its running Apply and Save actions when it is suspended.
-	suspendTimeout = 10 * time.Second
-	// minProgressInterval is the minimum time between two progress lines of one wave. maxProgressInterval is the time
-	// after which an unchanged line is repeated. The line is repeated because Orca can restart a task that logs nothing
-	// for five minutes.
-	minProgressInterval, maxProgressInterval = 5 * time.Second, time.Minute
+	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
+	// to verify the earlier waves again.
+	applyQueueTimeout = 5 * time.Second
 )
 
 // actionDriver runs the actions of a rollout.Machine. Only the goroutine of runStateMachine accesses the machine.
 // Actions run in separate goroutines and send their results back as events.
 type actionDriver struct {
-	*execution
+	*coordinator
 
 	machine *rollout.Machine
 	// workCtx is the context of running actions. It outlives the caller's context, because canceling a change in flight
 	// would make its result unknown.
-	workCtx          context.Context
-	events           chan func()
-	applies          *applyQueue
+	workCtx context.Context
+	events  chan func()
+	// applyWaitCtx ends the waits of all Apply actions for capacity when the rollout stops or is suspended.
+	applyWaitCtx     context.Context
+	cancelApplyWaits context.CancelFunc
 	actionGoroutines sync.WaitGroup
 	// writesInFlight counts the running applies and saves.
 	writesInFlight int
 	suspended      bool
 
-	lastProgressLine    string
+	progress            Progress
 	lastProgressWave    int
 	lastSoakWave        int
-	lastProgressAt      time.Time
 	lastProgressCheckAt time.Time
 }
 
 // runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
 // can be resumed.
-func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
-	ctx = withSharedDecoder(operations.WithDescriptionCache(ctx))
+func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	ctx = operations.WithDescriptionCache(ctx)
 	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	d := &actionDriver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
-	var done func()
-	d.applies, done = e.groups.newApplyQueue(workCtx)
-	defer done()
+	d := &actionDriver{coordinator: c, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrentMembers)}
+	d.applyWaitCtx, d.cancelApplyWaits = context.WithCancel(workCtx)
+	d.progress = Progress{Group: c.spec.Name, Send: c.onProgress}
+	c.deployer.load.addRollouts(1)
+	defer c.deployer.load.addRollouts(-1)
 	defer d.actionGoroutines.Wait()
 	defer cancel()
 	ticker := time.NewTicker(rollout.TickInterval)
@@ -62,10 +64,10 @@ func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (ex
 	for {
 		deadline, hasDeadline := ctx.Deadline()
 		switch {
-		case e.takenOver.Load():
+		case c.lease.IsLost():
 			d.suspend()
 			return executionResult{}, errTakenOver
-		case errors.Is(ctx.Err(), context.Canceled) && e.resumable:
+		case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
 			d.suspend()
 			return executionResult{}, ctx.Err()
 		case errors.Is(ctx.Err(), context.Canceled):
@@ -73,11 +75,11 @@ func (e *execution) runStateMachine(ctx context.Context, m *rollout.Machine) (ex
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
 			m.Stop("the command timed out")
 		}
-		m.SetMaxConcurrent(e.groups.capacity.maxMembersPerRollout())
+		m.SetMaxConcurrent(c.deployer.load.maxMembersPerRollout())
 		for _, action := range m.Next(time.Now()) {
 			switch a := action.(type) {
 			case rollout.Finish:
-				return e.finish(ctx, a.State), nil
+				return c.finish(ctx, a.State), nil
 			case rollout.Replan:
 				return executionResult{replanRequest: &a}, nil
 			default:
@@ -101,7 +103,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 	switch a := action.(type) {
 	case rollout.DryRun:
 		d.goMemberAction(func() {
-			r := d.dryRun(ctx, a.Member)
+			r := d.preflight.dryRun(ctx, a.Member)
 			d.sendEvent(func() { m.RecordDryRunResult(a.Member, r) })
 		})
 	case rollout.Apply:
@@ -112,9 +114,7 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 				workCtx, cancel = context.WithDeadline(workCtx, deadline)
 			}
 			defer cancel()
-			r := d.applies.run(workCtx, a.Member, func(ctx context.Context) rollout.Result {
-				return d.applyToMember(ctx, a, d.mayChange)
-			})
+			r := d.apply(workCtx, a)
 			d.sendEvent(func() {
 				d.writesInFlight--
 				m.RecordApplyResult(a.Member, r)
@@ -122,24 +122,28 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 		})
 	case rollout.HealthCheck:
 		d.actionGoroutines.Go(func() {
-			r := d.waitUntilHealthy(d.workCtx, a, func(problem rollout.Problem) {
+			checker := d.newChecker(a.Member)
+			r := checker.waitUntilHealthy(d.workCtx, a, func(problem rollout.Problem) {
 				d.sendEvent(func() { m.RecordHealthProgress(a.Member, problem) })
 			})
+			d.setMemberDetail(a.Member, checker.detail)
 			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
 		})
 	case rollout.SoakCheck:
 		d.actionGoroutines.Go(func() {
-			r := d.soakMember(d.workCtx, a)
+			checker := d.newChecker(a.Member)
+			r := checker.soakMember(d.workCtx, a)
+			d.setMemberDetail(a.Member, checker.detail)
 			d.sendEvent(func() { m.RecordSoakResult(time.Now(), a.Member, r) })
 		})
 	case rollout.Save:
 		if a.State.Stopping {
-			d.applies.cancelWaits()
+			d.cancelApplyWaits()
 		}
 		d.publishDiff(a.State)
 		d.writesInFlight++
 		d.actionGoroutines.Go(func() {
-			signals, err := d.save(d.workCtx, a)
+			signals, err := d.saver.save(d.workCtx, a)
 			d.sendEvent(func() {
 				d.writesInFlight--
 				if d.saveFailed = err != nil; d.saveFailed {
@@ -152,11 +156,31 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 	}
 }
 
+// apply runs an Apply when its member has capacity. The action is admitted as a whole, before it asks whether it may
+// change the member. Otherwise, the rollout could be aborted or lose its lease while the change waits for capacity.
+func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Result {
+	waitCtx, cancel := context.WithTimeout(d.applyWaitCtx, applyQueueTimeout)
+	defer cancel()
+	client, release, err := d.client.admitApply(waitCtx, a.Member)
+	if err != nil {
+		return rollout.Result{Code: rollout.Deferred}
+	}
+	defer release()
+	// The reads before and after a change repeat the read of the dry run, which the history already has.
+	return applier{execution: d.execution, client: client.WithRepeatedReads()}.applyToMember(ctx, a, d.mayChange)
+}
+
+func (d *actionDriver) newChecker(member string) *healthChecker {
+	return &healthChecker{client: d.client, memberName: member, policy: d.HealthPolicy, plan: d.plans[member],
+		detail: d.memberDetail(member), isNewRevision: d.isNewRevision, onEarlyFailure: d.Checker.CountRolloutFailure,
+		onSoakFailure: d.deployer.soakFailures.Inc}
+}
+
 // goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.
 func (d *actionDriver) goMemberAction(action func()) {
-	d.groups.capacity.activeMembers.Add(1)
+	d.deployer.load.activeMembers.Add(1)
 	d.actionGoroutines.Go(func() {
-		defer d.groups.capacity.activeMembers.Add(-1)
+		defer d.deployer.load.activeMembers.Add(-1)
 		action()
 	})
 }
@@ -184,7 +208,7 @@ func (d *actionDriver) sendEvent(event func()) {
 // saves their results in the journal.
 func (d *actionDriver) suspend() {
 	d.suspended = true
-	d.applies.cancelWaits()
+	d.cancelApplyWaits()
 	timeout := time.NewTimer(suspendTimeout)
 	defer timeout.Stop()
 	for d.writesInFlight > 0 {
@@ -195,10 +219,10 @@ func (d *actionDriver) suspend() {
 			return
 		}
 	}
-	if state := d.machine.State(); d.inJournal && !d.takenOver.Load() && state.WaveCount() > 0 {
-		if _, err := d.save(d.workCtx, rollout.Save{State: state, StateChanged: true}); err != nil &&
-			!d.takenOver.Load() {
-			d.groups.Log.Warn("failed to record a suspended rollout", "group", d.spec.Name, "rollout", d.id,
+	if state := d.machine.State(); d.saver.inJournal && !d.lease.IsLost() && state.WaveCount() > 0 {
+		if _, err := d.saver.save(d.workCtx, rollout.Save{State: state, StateChanged: true}); err != nil &&
+			!d.lease.IsLost() {
+			d.Log.Warn("failed to record a suspended rollout", "group", d.spec.Name, "rollout", d.id,
 				"error", err.Error())
 		}
 	}
@@ -208,16 +232,15 @@ func (d *actionDriver) reportProgress() {
 	if d.onProgress == nil {
 		return
 	}
-	if d.lastProgressLine == rollout.PausedReason && d.machine.Reason() == "" {
-		d.lastProgressLine = ""
+	if d.progress.LastLine == rollout.PausedReason && d.machine.Reason() == "" {
+		d.progress.LastLine = ""
 		d.onProgress("group " + d.spec.Name + ": resumed: Orca is polling the task again")
 	}
 	// Report the start of a wave and the start of its soak immediately.
 	wave, soaking := d.machine.CurrentWave()
-	since := time.Since(d.lastProgressAt)
 	// Otherwise, build the line at most once per tick. That copies the state of every member.
 	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) &&
-		(since < minProgressInterval || time.Since(d.lastProgressCheckAt) < rollout.TickInterval) {
+		(!d.progress.IsDue() || time.Since(d.lastProgressCheckAt) < rollout.TickInterval) {
 		return
 	}
 	d.lastProgressCheckAt = time.Now()
@@ -233,8 +256,7 @@ func (d *actionDriver) reportProgress() {
 	if soaking {
 		d.lastSoakWave = wave
 	}
-	if line := state.Progress(); line != "" && (line != d.lastProgressLine || since >= maxProgressInterval) {
-		d.lastProgressLine, d.lastProgressWave, d.lastProgressAt = line, state.StartedWaveCount, time.Now()
-		d.onProgress("group " + d.spec.Name + ": " + line)
+	if d.progress.Report(state.Progress()) {
+		d.lastProgressWave = state.StartedWaveCount
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -41,7 +42,8 @@ func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(), true, io.Discard)
+		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(),
+			call.Options{IsMutation: true}, io.Discard)
 		if a := (memberResult{outcome: outcome, err: err}); !kubectl.IsRetryable(true, outcome, a.isDisconnected()) {
 			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
 		}

@@ -6,55 +6,67 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file runs the DryRun action: it validates the plan of one member without changing the member.
 
+// preflight runs the DryRun actions of a rollout.
+type preflight struct {
+	*execution
+
+	client    Client
+	revisions *revisionFinder
+	// agentDeadline is when the dry run stops waiting for disconnected agents.
+	agentDeadline time.Time
+	// previousAttempt is the earlier rollout that this rollout retries, or nil.
+	previousAttempt *journalRecord
+}
+
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
 // objects and the member's diff.
-func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
-	detail := e.memberDetail(member)
-	changes := &memberDiff{groups: e.groups, member: member, objects: map[string]*objectDiff{}}
-	result := e.dryRunPlan(ctx, member, detail, changes)
+func (pf *preflight) dryRun(ctx context.Context, member string) rollout.Result {
+	detail := pf.memberDetail(member)
+	changes := &memberDiff{client: pf.client, member: member, objects: map[string]*objectDiff{}}
+	result := pf.dryRunPlan(ctx, member, detail, changes)
 	if result.Code == rollout.Success {
-		e.recordNewRevisions(member, detail, changes)
+		pf.revisions.recordNewRevisions(member, changes)
 	}
-	e.recordClaims(member, detail)
+	pf.recordClaims(member, detail)
 	if result.Code == rollout.Success {
-		result = e.checkPreviousState(ctx, member)
+		result = pf.newStateRecorder(pf.client, member, false).checkPreviousState(ctx, detail)
 	}
-	e.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
+	pf.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
 	return result
 }
 
-func (e *execution) dryRunPlan(ctx context.Context, member string, detail *memberDetail,
+func (pf *preflight) dryRunPlan(ctx context.Context, member string, detail *memberDetail,
 	changes *memberDiff) rollout.Result {
-	p := e.plans[member]
+	p := pf.plans[member]
 	if p.planningFailed() {
-		return e.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
+		return pf.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
 	}
 	detail.PlanDigest = p.Digest
 	for i, step := range p.Steps {
 		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
-			if r, ok := e.recordBaseline(ctx, member, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
+			if r, ok := pf.recordBaseline(ctx, member, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
 				return r
 			}
 		}
-		a := e.dryRunStep(ctx, member, step)
+		a := pf.dryRunStep(ctx, member, step)
 		if !a.ok() {
-			a = e.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
+			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
 		}
 		if !a.ok() {
-			return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
+			return pf.skipIfDisconnected(pf.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
 				a.isDisconnected())
 		}
-		e.recordDeletions(step, a.outcome.GetEffects())
+		pf.recordDeletions(step, a.outcome.GetEffects())
 		var expected plan.Object
 		if step.Manifest != nil {
 			expected, _ = a.decodeObject() // A dry run whose failure was ignored has no output.
@@ -69,12 +81,12 @@ func (e *execution) dryRunPlan(ctx context.Context, member string, detail *membe
 }
 
 // skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
-func (e *execution) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
+func (pf *preflight) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
 	switch {
-	case disconnected && e.spec.SkipAbsent:
+	case disconnected && pf.spec.SkipAbsent:
 		r.Code = rollout.Skip
 	case disconnected:
-		e.anyMemberDisconnected.Store(true)
+		pf.anyMemberDisconnected.Store(true)
 	}
 	return r
 }
@@ -90,22 +102,22 @@ func needsBaseline(step plan.Step) bool {
 		step.Manifest == nil && !step.IsIdempotent()
 }
 
-func (e *execution) recordBaseline(ctx context.Context, member string, step plan.Step,
+func (pf *preflight) recordBaseline(ctx context.Context, member string, step plan.Step,
 	detail *memberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
 	// Keep the read out of the history, which has the dry run of the same object.
-	live, a := e.groups.getObjectWithRetry(call.WithRepeatedRead(ctx), e.agentDeadline, member, step.Ref)
+	live, a := pf.client.WithRepeatedReads().getObjectWithRetry(ctx, pf.agentDeadline, member, step.Ref)
 	if !a.ok() {
-		return e.skipIfDisconnected(e.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
+		return pf.skipIfDisconnected(pf.stepFailure(member, step, a.toProblem(nil, step.MayTouchSecret)),
 			a.isDisconnected()), false
 	}
 	changes.setLive(step.Ref, live)
 	if hasVersionCollision(step, live) {
-		return e.stepFailure(member, step, versionCollisionProblem(step)), false
+		return pf.stepFailure(member, step, versionCollisionProblem(step)), false
 	}
 	fingerprint := a.decoder.Fingerprint(live)
-	t, inherited, err := e.inheritFromPreviousAttempt(member, step, fingerprint)
+	t, inherited, err := pf.inheritFromPreviousAttempt(member, step, fingerprint)
 	if err != nil {
-		return e.stepFailure(member, step, problemf("%s", err)), false
+		return pf.stepFailure(member, step, problemf("%s", err)), false
 	}
 	if detail.AppliedByEarlierAttempt = inherited; !inherited {
 		t = trackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
@@ -120,22 +132,22 @@ func (e *execution) recordBaseline(ctx context.Context, member string, step plan
 // inheritFromPreviousAttempt checks whether the rollout that is being retried has already applied step to the member.
 // If so, and if the object has not changed since, it returns that rollout's record of the object. It returns an error
 // if it cannot determine whether the step was applied.
-func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
+func (pf *preflight) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
 	found bool, err error) {
-	if e.previousAttempt == nil {
+	if pf.previousAttempt == nil {
 		return trackedObject{}, false, nil
 	}
-	i := slices.IndexFunc(e.previousAttempt.state.Members, func(m rollout.Member) bool { return m.Name == member })
-	detail := e.previousAttempt.detail.Members[member]
+	i := slices.IndexFunc(pf.previousAttempt.state.Members, func(m rollout.Member) bool { return m.Name == member })
+	detail := pf.previousAttempt.detail.Members[member]
 	t, tracked := detail.findObject(step.Ref.Key())
 	// Treat detail.AppliedByEarlierAttempt as changed too. It means that an even earlier attempt changed the member,
 	// and the previous attempt may have stopped before it reached that member.
-	if i < 0 || !tracked || !e.previousAttempt.state.Members[i].Changed && !detail.AppliedByEarlierAttempt {
+	if i < 0 || !tracked || !pf.previousAttempt.state.Members[i].Changed && !detail.AppliedByEarlierAttempt {
 		return trackedObject{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil
 	switch {
-	case restart && e.previousAttempt.state.Members[i].Phase == rollout.Failed:
+	case restart && pf.previousAttempt.state.Members[i].Phase == rollout.Failed:
 		return trackedObject{}, false, nil // Restart again, because a second restart may make the member healthy.
 	case t.FingerprintAfter != nil:
 		return t, t.FingerprintAfter.FullHash == live.FullHash, nil
@@ -146,7 +158,7 @@ func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, li
 		return t, true, nil
 	}
 	return trackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
-		"member accounts directly", e.previousAttempt.row.ID, step.Ref)
+		"member accounts directly", pf.previousAttempt.row.ID, step.Ref)
 }
 
 // hasVersionCollision reports whether a step would overwrite an existing version with different content.
@@ -158,16 +170,16 @@ func versionCollisionProblem(step plan.Step) rollout.Problem {
 	return problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
 }
 
-func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Step) memberResult {
-	a := e.dryRunOp(ctx, member, step.Op)
+func (pf *preflight) dryRunStep(ctx context.Context, member string, step plan.Step) memberResult {
+	a := pf.dryRunOp(ctx, member, step.Op)
 	switch {
 	case step.Op.GetReplace() != nil && a.failedWith("NotFound"):
-		return e.dryRunOp(ctx, member, plan.AsCreate(step.Op))
+		return pf.dryRunOp(ctx, member, plan.AsCreate(step.Op))
 	case step.IsRecreate && step.Manifest != nil && !a.ok() && !a.isDisconnected():
 		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
 		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
 		// the name only after validation and admission.
-		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
+		if a = pf.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
 			return inconclusiveResult(member)
 		}
 	}
@@ -181,17 +193,17 @@ func inconclusiveResult(member string) memberResult {
 	return a
 }
 
-func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) memberResult {
-	return retryWhileDisconnected(ctx, e.agentDeadline, func() memberResult {
+func (pf *preflight) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	return retryWhileDisconnected(ctx, pf.agentDeadline, func() memberResult {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
-		return e.groups.runOnMember(ctx, member, plan.AsDryRun(op), false)
+		return pf.client.Read(ctx, member, plan.AsDryRun(op))
 	})
 }
 
 // ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
 // change.
-func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
+func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
 	a memberResult) memberResult {
 	step, message := p.Steps[i], a.errorMessage(nil)
 	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
@@ -215,14 +227,14 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	case !found:
 		return a
 	case dependency.Ref.HasKind("namespace") && step.Manifest != nil:
-		return e.validateInDefaultNamespace(ctx, a.member, step)
+		return pf.validateInDefaultNamespace(ctx, a.member, step)
 	}
 	return inconclusiveResult(a.member)
 }
 
 // validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
 // namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
-func (e *execution) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
+func (pf *preflight) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
 	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.NestedObject("metadata"))
 	if metadata == nil {
 		return inconclusiveResult(member)
@@ -233,7 +245,7 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 		return memberResult{member: member, err: err}
 	}
 	op.GetCreate().Namespace = ""
-	a := e.dryRunOp(ctx, member, op)
+	a := pf.dryRunOp(ctx, member, op)
 	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.errorMessage(nil), "denied") {
 		return a
 	}
@@ -243,20 +255,20 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 // recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes
 // the names from effects, the objects that the dry run reported as deleted. A delete by label selector names no objects
 // itself.
-func (e *execution) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
+func (pf *preflight) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	if step.Op.GetDelete() == nil || step.IsRecreate {
 		return
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	pf.mu.Lock()
+	defer pf.mu.Unlock()
 	refs := []plan.Ref{step.Ref}
 	for _, effect := range effects {
 		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
 	}
 	for _, ref := range refs {
 		if ref.Name != "" {
-			e.detail.DeletedObjects[ref.Key()] = true
-			plan.AddClaim(e.detail.ClaimedObjects, ref.Key(), "")
+			pf.detail.DeletedObjects[ref.Key()] = true
+			plan.AddClaim(pf.detail.ClaimedObjects, ref.Key(), "")
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (e *execution) publishDiff(state rollout.State) {
 
 // memberDiff is the diff of one member while its dry run is in progress.
 type memberDiff struct {
-	groups *Groups
+	client Client
 	member string
 	// objects maps the key of each object (plan.Ref.Key) to its diff.
 	objects map[string]*objectDiff
@@ -133,7 +133,7 @@ func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected plan.
 	if o.wasRead || expected != nil && expected.NestedObject("metadata").StringField("resourceVersion") == "" {
 		return true
 	}
-	live, a := m.groups.getObject(ctx, m.member, newGet(o.ref))
+	live, a := m.client.getObject(ctx, m.member, newGet(o.ref))
 	if o.live, o.wasRead = live, a.ok(); !o.wasRead {
 		o.result = diff.Result{Action: diff.Unknown, Note: "cannot read the live resource"}
 		if a.failedWith("Forbidden") {

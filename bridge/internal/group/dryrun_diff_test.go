@@ -15,7 +15,7 @@ import (
 // storedDiff returns the diff of a stage's rollout, as the admin API gets it.
 func (w *fixture) storedDiff(t *testing.T, s *stage) *diff.Report {
 	t.Helper()
-	list, err := w.groups().Rollouts(t.Context(), "shops", s.id, 1)
+	list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", s.id, 1)
 	must.NoError(t, err)
 	if len(list) != 1 || list[0].Diff == nil {
 		t.Fatalf("the rollout has no diff: %+v", list)

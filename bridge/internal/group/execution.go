@@ -1,60 +1,32 @@
 package group
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
 // This file has the state that all phases of a rollout share.
 
-// errTakenOver ends an execution whose rollout another process has taken over.
-var errTakenOver = errors.New("another bridge has taken over the rollout")
-
-// execution is the in-memory state of a rollout while this bridge runs it. A rollout has one owner at a time, which is
-// the execution that may write its journal row. Resuming a rollout creates a new execution, which becomes the owner.
+// execution is the state that the phases of a rollout share while this bridge runs it. Resuming a rollout creates a new
+// execution, which takes over the lease.
 type execution struct {
 	rolloutRequest
+	*deployOptions
 
-	groups *Groups
-	// agentDeadline is when the dry run stops waiting for disconnected agents.
-	agentDeadline time.Time
-	// previousAttempt is the earlier rollout that this rollout retries, or nil.
-	previousAttempt *journalRecord
-	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
-	// in this map. If the map is nil, an undo rolls back all members.
-	undoableChanges map[string][]trackedObject
-	// unprovenMembers has, for the key of each workload, the members in which its last rollout did not succeed.
-	unprovenMembers map[string]map[string]bool
-	// newTemplates is the set of pod templates that the preflight found to be new. mu guards it.
-	newTemplates map[podTemplate]bool
-	takenOver    atomic.Bool
+	lease *Lease
+	diff  rolloutDiff
 	// anyMemberDisconnected is true if a member failed because its agent is disconnected.
 	anyMemberDisconnected atomic.Bool
-	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
-	saveFailed bool
-
-	// These fields need no lock, because only the Save action uses them and only one Save runs at a time.
-	journalRow      store.Rollout
-	excludedMembers []string
-	inJournal       bool
-	// olderRolloutsStopped is true once no older rollout of the same objects can still change members.
-	olderRolloutsStopped bool
-
-	diff rolloutDiff
 
 	mu     sync.Mutex
 	detail rolloutDetail
 	// outputs holds the command output of the first member that applied the change.
-	outputs      *planOutputs
-	outputsSaved bool
+	outputs *planOutputs
 	// failedObjectByMember maps each failed member to the key of the object whose step failed.
 	failedObjectByMember map[string]string
 }
@@ -103,4 +75,62 @@ func (e *execution) stepFailure(member string, step plan.Step, problem rollout.P
 // reason is not redacted.
 func problemf(format string, args ...any) rollout.Problem {
 	return rollout.Problem{Reason: fmt.Sprintf(format, args...)}
+}
+
+// rollsBackAutomatically reports whether the group had autoRollback when the rollout started.
+func (e *execution) rollsBackAutomatically() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.detail.AutoRollback
+}
+
+func (e *execution) recordDisconnected(a memberResult) {
+	if a.isDisconnected() {
+		e.anyMemberDisconnected.Store(true)
+	}
+}
+
+// recordClaims stores the detail of a member. It also adds the objects that the member's plan changes to the rollout's
+// claims (see plan.Plan.ClaimedObjects).
+func (e *execution) recordClaims(member string, detail *memberDetail) {
+	e.setMemberDetail(member, detail)
+	p := e.plans[member]
+	if p.planningFailed() {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, digest := range p.ClaimedObjects {
+		plan.AddClaim(e.detail.ClaimedObjects, key, digest)
+		if t, found := detail.Objects[key]; found {
+			plan.AddClaim(e.detail.ClaimedObjects, t.Ref.Key(), digest)
+		}
+	}
+}
+
+func (e *execution) isNewRevision(key string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.detail.NewRevisions[key]
+}
+
+// needsSoak reports whether a step leaves an object running whose health is checked. The cleanup stages of a blue/green
+// deploy have no such step, so the pipeline soaks only once.
+func (e *execution) needsSoak(member string, step plan.Step) bool {
+	switch op := step.Op; {
+	case step.IsTrafficPatch, step.Ref.HasKind("job"), op.GetDelete() != nil, op.GetRolloutPause() != nil,
+		op.GetScale() != nil && op.GetScale().GetReplicas() == 0:
+		return false
+	case step.Manifest != nil:
+		return e.HealthPolicy.For(member).ShouldWaitFor(step.Manifest)
+	}
+	// Only the live object shows whether a patched custom resource has opted in to health checks, so assume that it
+	// has.
+	return step.Ref.IsWorkload() || !step.Ref.IsNativeKind()
+}
+
+func (e *execution) newStateRecorder(client Client, member string, isResumed bool) *stateRecorder {
+	return newRecorder(recorderOptions{client: client, states: e.Journal.Previous, lease: e.lease, log: e.Log,
+		member: member, steps: e.plans[member].Steps, isRequired: e.rollsBackAutomatically(), isResumed: isResumed,
+		onReadFailure: e.recordDisconnected})
 }

@@ -26,21 +26,21 @@ type executionResult struct {
 }
 
 // finish logs a rollout that has just ended, counts it in the metrics, and returns its result.
-func (e *execution) finish(ctx context.Context, state rollout.State) executionResult {
-	e.groups.metrics.recordOutcome(state.Outcome)
+func (c *coordinator) finish(ctx context.Context, state rollout.State) executionResult {
+	c.Supervisor.recordOutcome(state.Outcome)
 	level := slog.LevelWarn
 	if state.Outcome == rollout.Complete {
 		level = slog.LevelInfo
 	}
-	stored, _ := resultMessages(e.spec.Name, state, false)
-	e.groups.Log.Log(ctx, level, "rollout ended", "group", e.spec.Name, "rollout", e.id, "outcome", state.Outcome,
-		"change", e.verb+" "+e.target, "succeeded", state.CountMembers(rollout.Healthy, rollout.Applied),
+	stored, _ := resultMessages(c.spec.Name, state, false)
+	c.Log.Log(ctx, level, "rollout ended", "group", c.spec.Name, "rollout", c.id, "outcome", state.Outcome,
+		"change", c.verb+" "+c.target, "succeeded", state.CountMembers(rollout.Healthy, rollout.Applied),
 		"failed", state.CountMembers(rollout.Failed), "skipped", state.CountMembers(rollout.Skipped),
-		"notStarted", state.CountMembers(rollout.Pending), "reason", stored, "duration", time.Since(e.requestedAt))
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	r := executionResult{state: state, outputs: e.outputs}
-	r.errorMessage, r.warnings = resultMessages(e.spec.Name, state, !e.isSync)
+		"notStarted", state.CountMembers(rollout.Pending), "reason", stored, "duration", time.Since(c.requestedAt))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := executionResult{state: state, outputs: c.outputs}
+	r.errorMessage, r.warnings = resultMessages(c.spec.Name, state, !c.isSync)
 	return r
 }
 

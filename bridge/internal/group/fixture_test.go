@@ -20,7 +20,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -133,27 +132,34 @@ func (w *fixture) newCrashableBridge(t *testing.T) (*fakeBridge, context.Context
 func (w *fixture) groups() *Groups { return (&fakeBridge{fixture: w}).groups() }
 
 func (b *fakeBridge) groups() *Groups {
-	log, metrics := slog.New(slog.DiscardHandler), prometheus.NewRegistry()
+	return b.groupsWithMetrics(prometheus.NewRegistry())
+}
+
+func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
+	log := slog.New(slog.DiscardHandler)
 	return New(Options{
-		Accounts:     b,
-		Runner:       b,
-		Specs:        b.currentSpecs,
+		Directory: &Directory{
+			Accounts: b,
+			Specs:    b.currentSpecs,
+		},
+		Members: PoolOptions{
+			Runner: b,
+			AgentProcessIDs: func(account string) (processes []string) {
+				b.withLock(func() { processes = []string{b.clusters[account].process} })
+				return processes
+			},
+			AgentCapabilities: func(account string) (levels []link.Capability) {
+				b.withLock(func() { levels = b.clusters[account].capabilities })
+				return levels
+			},
+		},
 		Breaker:      NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
-		Rollbacks:    b,
 		Encrypter:    noopEncrypter{},
 		DescribeFreeze: func(name string) (freeze string) {
 			b.withLock(func() { freeze = b.frozen[name] })
 			return freeze
-		},
-		AgentProcessIDs: func(account string) (processes []string) {
-			b.withLock(func() { processes = []string{b.clusters[account].process} })
-			return processes
-		},
-		AgentCapabilities: func(account string) (levels []link.Capability) {
-			b.withLock(func() { levels = b.clusters[account].capabilities })
-			return levels
 		},
 		HealthPolicy: func(account string) readiness.Policy { return b.policies[account] },
 		BridgeName:   "bridge",
@@ -208,9 +214,9 @@ func (w *fixture) BlockNewAccounts(context.Context, func([]call.Account) error) 
 func (w *fixture) Changed() <-chan struct{} { return nil }
 
 // Run sends an operation to a member's agent.
-func (b *fakeBridge) Run(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+func (b *fakeBridge) Run(ctx context.Context, member string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (outcome *linkv1.Outcome, err error) {
-	if outcome, err = b.admit(ctx, member, op, mutation); outcome != nil || err != nil {
+	if outcome, err = b.admit(ctx, member, op, opts); outcome != nil || err != nil {
 		return outcome, err
 	}
 	var text string
@@ -234,19 +240,19 @@ func (b *fakeBridge) Run(ctx context.Context, member string, op *linkv1.Operatio
 
 // admit records an operation. It returns an outcome or an error if the agent does not run it.
 func (b *fakeBridge) admit(ctx context.Context, member string, op *linkv1.Operation,
-	mutation bool) (outcome *linkv1.Outcome, err error) {
+	opts call.Options) (outcome *linkv1.Outcome, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch c, id := b.clusters[member], operations.OperationIDFrom(ctx); {
+	switch c, id := b.clusters[member], opts.OperationID; {
 	case b.dead || ctx.Err() != nil:
 		err = cmp.Or(b.crashErr(), ctx.Err())
 	case c.disconnected:
 		err = disconnectedError{}
 	case op.GetRehearsal() != nil:
 		b.dryRuns = append(b.dryRuns, member)
-	case mutation && c.ledger[id]:
+	case opts.IsMutation && id != "" && c.ledger[id]:
 		outcome = &linkv1.Outcome{State: linkv1.Outcome_STATE_RESULT_LOST}
-	case mutation:
+	case opts.IsMutation:
 		b.changed, c.ledger[id] = append(b.changed, member), true
 	}
 	return outcome, err
@@ -284,9 +290,18 @@ func (w *fixture) run(t *testing.T, op *linkv1.Operation, mutation bool) (output
 }
 
 func runOn(ctx context.Context, g *Groups, op *linkv1.Operation, mutation bool) (output, problem string) {
+	return runWithOptions(ctx, g, op, call.Options{IsMutation: mutation})
+}
+
+// fromOldPlugin has the options of a change from a plugin that sends single commands.
+var fromOldPlugin = resumable(call.Resumption{SendToken: func(string) {}})
+
+func resumable(r call.Resumption) call.Options { return call.Options{IsMutation: true, Resumption: r} }
+
+func runWithOptions(ctx context.Context, g *Groups, op *linkv1.Operation, opts call.Options) (output, problem string) {
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	var out bytes.Buffer
-	outcome, err := g.Run(ctx, "shops", op, mutation, &out)
+	outcome, err := g.Run(ctx, "shops", op, opts, &out)
 	return out.String(), (&memberResult{outcome: outcome, err: err}).errorMessage(op)
 }
 

@@ -44,14 +44,14 @@ func (w *fixture) readStatus(t *testing.T, holdTimeout time.Duration) statusRead
 	t.Helper()
 	var output bytes.Buffer
 	g, start := w.groups(), time.Now()
-	outcome, health, err := g.CheckHealth(t.Context(), "shops", inNamespace("-o json get deployment web").op(),
+	outcome, health, err := g.Reader.CheckHealth(t.Context(), "shops", inNamespace("-o json get deployment web").op(),
 		holdTimeout, &output)
 	r := statusRead{health: health, problem: (&memberResult{outcome: outcome, err: err}).errorMessage(nil),
 		elapsed: time.Since(start).Truncate(10 * time.Millisecond)}
 	if output.Len() > 0 {
 		r.member = fromJSON(output.String()).Annotation(MemberAnnotation)
 	}
-	if n := g.bufferedBytes.Load(); n != 0 {
+	if n := g.Reader.bufferedBytes.Load(); n != 0 {
 		t.Errorf("%d buffered bytes were not released", n)
 	}
 	return r

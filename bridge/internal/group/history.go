@@ -16,20 +16,30 @@ import (
 // This file handles the two changes that depend on earlier rollouts of the same object: an undo, and the retry of a
 // change that must not be applied twice.
 
-const (
-	// retryDetectionPeriod is how long after an unsuccessful rollout the same change counts as a retry of that rollout.
-	retryDetectionPeriod = time.Hour
-	// maxHistoryRollouts limits the earlier rollouts of an object that one query returns.
-	maxHistoryRollouts = 50
-)
+// maxHistoryRollouts limits the earlier rollouts of an object that one query returns.
+const maxHistoryRollouts = 50
+
+// retryDetectionPeriod is how long after an unsuccessful rollout the same change counts as a retry of that rollout.
+const retryDetectionPeriod = time.Hour
+
+// historyLookup finds what the earlier rollouts of an object mean for a new rollout.
+type historyLookup struct {
+	*execution
+
+	// previousAttempt is the earlier rollout that this rollout retries, or nil.
+	previousAttempt *journalRecord
+	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
+	// in this map. If the map is nil, an undo rolls back all members.
+	undoableChanges map[string][]trackedObject
+}
 
 // nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
-func (e *execution) nonIdempotentStep() (plan.Step, bool) {
-	for _, name := range e.members {
-		if p := e.plans[name]; !p.planningFailed() && len(p.Steps) > 0 {
+func (h *historyLookup) nonIdempotentStep() (plan.Step, bool) {
+	for _, name := range h.members {
+		if p := h.plans[name]; !p.planningFailed() && len(p.Steps) > 0 {
 			step := p.Steps[0]
 			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.isSync
+			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !h.isSync
 		}
 	}
 	return plan.Step{}, false
@@ -38,44 +48,45 @@ func (e *execution) nonIdempotentStep() (plan.Step, bool) {
 // loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes. For a retry, it sets
 // previousAttempt. For an undo, it sets undoableChanges. It reports whether the plans must be computed again, which is
 // the case if an older rollout was still changing members.
-func (e *execution) loadHistory(ctx context.Context) (replan bool, err error) {
-	step, found := e.nonIdempotentStep()
+func (h *historyLookup) loadHistory(ctx context.Context) (replan bool, err error) {
+	step, found := h.nonIdempotentStep()
 	if !found {
 		return false, nil
 	}
-	if waited, err := e.stopOlderRolloutsAndWait(ctx, step.Ref.Key()); err != nil || waited && e.replanEachWave {
+	order := sequencer{h.execution}
+	if waited, err := order.stopOlderRolloutsAndWait(ctx, step.Ref.Key()); err != nil || waited && h.replanEachWave {
 		return true, err
 	}
-	history, err := e.groups.objectHistory(ctx, e.spec.Name, e.members, step.Ref.Key())
+	history, err := h.Journal.objectHistory(ctx, h.spec.Name, h.members, step.Ref.Key())
 	if err != nil {
 		return false, err
 	}
 	isUndo := step.Op.GetRolloutUndo() != nil
 	// Skip rejected attempts of the same verb. They changed nothing, so the retry continues the attempt before them.
 	last := slices.IndexFunc(history, func(r *journalRecord) bool {
-		return r.state.Outcome != rollout.Rejected || r.row.Verb != e.verb
+		return r.state.Outcome != rollout.Rejected || r.row.Verb != h.verb
 	})
 	switch {
-	case last >= 0 && e.isRetryOf(history[last]):
-		e.previousAttempt = history[last]
-		if e.detail.IsPartialUndo = e.previousAttempt.detail.IsPartialUndo; e.detail.IsPartialUndo {
-			e.members = slices.DeleteFunc(slices.Clone(e.members), func(name string) bool {
-				return e.previousAttempt.detail.Members[name] == nil
+	case last >= 0 && h.isRetryOf(history[last]):
+		h.previousAttempt = history[last]
+		if h.detail.IsPartialUndo = h.previousAttempt.detail.IsPartialUndo; h.detail.IsPartialUndo {
+			h.members = slices.DeleteFunc(slices.Clone(h.members), func(name string) bool {
+				return h.previousAttempt.detail.Members[name] == nil
 			})
 		}
 	case isUndo:
-		e.undoableChanges = undoableChanges(history, e.members, step.Ref.Key())
-		e.detail.IsPartialUndo = e.undoableChanges != nil
+		h.undoableChanges = undoableChanges(history, h.members, step.Ref.Key())
+		h.detail.IsPartialUndo = h.undoableChanges != nil
 	}
 	return false, nil
 }
 
 // stopOlderRolloutsAndWait stops the older rollouts of an object and waits until they can no longer change members. It
 // runs before this rollout is in the journal. It reports whether it had to wait.
-func (e *execution) stopOlderRolloutsAndWait(ctx context.Context, key string) (found bool, err error) {
+func (s sequencer) stopOlderRolloutsAndWait(ctx context.Context, key string) (found bool, err error) {
 	for {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
-		active, err := e.signalOlderRollouts(timeoutCtx, key)
+		active, err := s.signalOlderRollouts(timeoutCtx, key)
 		cancel()
 		if err != nil || !active {
 			return found, err
@@ -87,17 +98,17 @@ func (e *execution) stopOlderRolloutsAndWait(ctx context.Context, key string) (f
 	}
 }
 
-func (e *execution) signalOlderRollouts(ctx context.Context, key string) (active bool, err error) {
-	rows, err := e.groups.Journal.ConcurrentRollouts(ctx, []string{key}, 0)
+func (s sequencer) signalOlderRollouts(ctx context.Context, key string) (active bool, err error) {
+	rows, err := s.Journal.ConcurrentRollouts(ctx, []string{key}, 0)
 	if err != nil {
 		return false, err
 	}
 	for _, row := range rows {
-		_, conflicts := e.groups.findConflict(ctx, row, e.members, map[string]string{key: ""})
-		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
+		_, conflicts := s.findConflict(ctx, row, s.members, map[string]string{key: ""})
+		if !conflicts || row.ID == s.id || row.Age < time.Since(s.requestedAt) {
 			continue
 		}
-		stillActive, err := e.stopOlderRollout(ctx, row)
+		stillActive, err := s.stopOlderRollout(ctx, row)
 		if err != nil {
 			return false, err
 		}
@@ -111,7 +122,7 @@ func (e *execution) signalOlderRollouts(ctx context.Context, key string) (active
 //
 // A rejected rollout is included only if it belongs to the caller's pipeline. The pipeline's rollback stage then sees
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
-func (g *Groups) objectHistory(ctx context.Context, group string, members []string,
+func (j *Journal) objectHistory(ctx context.Context, group string, members []string,
 	key string) (history []*journalRecord, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
@@ -119,7 +130,7 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 	// the limit and hide the rollouts of this group.
 	var rows []store.Rollout
 	for _, name := range []string{group, ""} {
-		more, err := g.Journal.RolloutsOfObject(ctx, name, key, maxHistoryRollouts)
+		more, err := j.RolloutsOfObject(ctx, name, key, maxHistoryRollouts)
 		if err != nil {
 			return nil, err
 		}
@@ -128,7 +139,7 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 	slices.SortFunc(rows, func(a, b store.Rollout) int {
 		return cmp.Or(cmp.Compare(b.StartedAt, a.StartedAt), cmp.Compare(a.ID, b.ID))
 	})
-	rollbacks, err := g.findRollbacks(ctx, rows)
+	rollbacks, err := j.findRollbacks(ctx, rows)
 	if err != nil {
 		return nil, err
 	}
@@ -138,12 +149,12 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 			row.State == string(rollout.Rejected) && (pipeline == "" || row.PipelineExecutionID != pipeline) {
 			continue
 		}
-		r, err := g.decodeRecord(ctx, row)
+		r, err := j.decodeRecord(ctx, row)
 		if err != nil {
 			// Decode the row again without its detail, whose encryption key may have been retired. No member of this
 			// rollout can then be undone.
 			row.EncryptedDetail = nil
-			if r, err = g.decodeRecord(ctx, row); err != nil {
+			if r, err = j.decodeRecord(ctx, row); err != nil {
 				return nil, err
 			}
 		}
@@ -159,13 +170,13 @@ func (g *Groups) objectHistory(ctx context.Context, group string, members []stri
 // isRetryOf reports whether this rollout repeats a recent rollout that did not succeed. It compares the plans of the
 // members that the earlier rollout did not change, because a member that was already rolled back gets a different plan.
 // If all members were changed, it compares all plans.
-func (e *execution) isRetryOf(previous *journalRecord) bool {
-	if previous.state.Outcome.Succeeded() || previous.row.Age > retryDetectionPeriod || previous.row.Verb != e.verb {
+func (h *historyLookup) isRetryOf(previous *journalRecord) bool {
+	if previous.state.Outcome.Succeeded() || previous.row.Age > retryDetectionPeriod || previous.row.Verb != h.verb {
 		return false
 	}
 	same := map[bool][]bool{}
 	for _, m := range previous.state.Members {
-		if p, detail := e.plans[m.Name], previous.detail.Members[m.Name]; m.Wave > 0 && !p.planningFailed() &&
+		if p, detail := h.plans[m.Name], previous.detail.Members[m.Name]; m.Wave > 0 && !p.planningFailed() &&
 			detail != nil {
 			same[m.Changed] = append(same[m.Changed], p.Digest == detail.PlanDigest)
 		}

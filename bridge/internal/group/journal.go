@@ -2,24 +2,28 @@ package group
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
+// journalQueryTimeout limits one query of the journal, or a short sequence of queries.
+const journalQueryTimeout = 10 * time.Second
+
+// journalTTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
+const journalTTL = 7 * 24 * time.Hour
+
 const (
-	// journalQueryTimeout limits one query of the journal, or a short sequence of queries.
-	journalQueryTimeout = 10 * time.Second
 	// abandonedRolloutTimeout is how long a running rollout may go without a heartbeat from its owner before it is
 	// marked as interrupted.
 	abandonedRolloutTimeout = 5 * time.Minute
 	// planningTimeout applies instead while the plugin may be computing the plans of the next wave.
 	planningTimeout = 30 * time.Minute
-	// journalTTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
-	journalTTL = 7 * 24 * time.Hour
 	// cleanupInterval is how often the journal is cleaned up. maxCleanupRows limits the rows that one statement
 	// deletes.
 	cleanupInterval, maxCleanupRows = time.Minute, 100
@@ -32,9 +36,11 @@ const stateInterrupted = "interrupted"
 // interruptedReason explains why such a rollout did not succeed.
 const interruptedReason = "its bridge, Clouddriver or Fiat stopped, and nothing resumed the rollout"
 
-// Journal stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts. It is
-// implemented by store.Store.
-type Journal interface {
+// JournalStore stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts.
+// It is implemented by store.Store.
+type JournalStore interface {
+	RollbackStore
+
 	CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error
 	SaveRollout(ctx context.Context, c store.Rollout) (owned bool, err error)
 	HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error)
@@ -48,7 +54,7 @@ type Journal interface {
 	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
 	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
 	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
-	ConcurrentRollouts(ctx context.Context, objects []string, timeoutCtx time.Duration) ([]store.Rollout, error)
+	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
 	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)
 	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
@@ -60,13 +66,32 @@ type Encrypter interface {
 	Decrypt(name string, ciphertext []byte) ([]byte, error)
 }
 
+// Journal reads and writes the records of rollouts and rollbacks.
+type Journal struct {
+	JournalStore
+
+	// Previous holds the objects as they were before and after each change.
+	Previous *previousStates
+
+	encrypter                 Encrypter
+	bridgeName                string
+	saveSlots, heartbeatSlots chan struct{}
+}
+
+// NewJournal returns the journal of the named bridge.
+func NewJournal(s JournalStore, encrypter Encrypter, bridgeName string, metrics prometheus.Registerer) *Journal {
+	return &Journal{JournalStore: s, Previous: newPreviousStates(s, encrypter, metrics), encrypter: encrypter,
+		bridgeName: bridgeName, saveSlots: make(chan struct{}, maxConcurrentSaves),
+		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats)}
+}
+
 // RunCleanup marks rollouts without an owner as interrupted and deletes old rollouts, until ctx is done.
-func (g *Groups) RunCleanup(ctx context.Context) error {
+func (s *Supervisor) RunCleanup(ctx context.Context) error {
 	ticker := time.NewTicker(cleanupInterval)
 	defer ticker.Stop()
 	for {
-		if err := g.cleanUpJournal(ctx); err != nil && ctx.Err() == nil {
-			g.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
+		if err := s.cleanUpJournal(ctx); err != nil && ctx.Err() == nil {
+			s.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
 		}
 		select {
 		case <-ctx.Done():
@@ -78,11 +103,11 @@ func (g *Groups) RunCleanup(ctx context.Context) error {
 
 // mayBePlanning reports whether a rollout may lack a heartbeat only because no bridge runs it while the plugin computes
 // plans. Such a rollout is between two batches of members, and Orca still polls its task.
-func (g *Groups) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
+func (s *Supervisor) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
 	if row.HeartbeatAge > planningTimeout || row.StopReason != "" || !isBetweenBatches(row) {
 		return false, nil
 	}
-	signals, err := g.Journal.RolloutSignals(ctx, row.ID)
+	signals, err := s.Journal.RolloutSignals(ctx, row.ID)
 	return signals.TaskWasPolled && signals.TimeSinceLastPoll < cleanupInterval, err
 }
 
@@ -95,8 +120,8 @@ func isBetweenBatches(row store.Rollout) bool {
 		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) == 0
 }
 
-func (g *Groups) cleanUpJournal(ctx context.Context) error {
-	abandoned, err := g.Journal.AbandonedRollouts(ctx, abandonedRolloutTimeout)
+func (s *Supervisor) cleanUpJournal(ctx context.Context) error {
+	abandoned, err := s.Journal.AbandonedRollouts(ctx, abandonedRolloutTimeout)
 	if err != nil {
 		return err
 	}
@@ -104,38 +129,38 @@ func (g *Groups) cleanUpJournal(ctx context.Context) error {
 		if c.Verb == store.RollbackVerb { // RunRollbacks resumes it.
 			continue
 		}
-		if r, err := g.decodeRecord(ctx, c); err == nil && r.isAwaitedByStage() {
-			if err := g.endAbandonedRollout(ctx, r); err != nil {
+		if r, err := s.Journal.decodeRecord(ctx, c); err == nil && r.isAwaitedByStage() {
+			if err := s.endAbandonedRollout(ctx, r); err != nil {
 				return err
 			}
 			continue
 		}
-		switch planning, err := g.mayBePlanning(ctx, c); {
+		switch planning, err := s.mayBePlanning(ctx, c); {
 		case err != nil:
 			return err
 		case planning:
 			continue
 		}
-		owned, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.BridgeName, stateInterrupted)
-		if err != nil {
+		switch err := s.Journal.NewLease(c).TakeOver(ctx, c.Owner, stateInterrupted); {
+		case errors.Is(err, errTakenOver): // Another bridge has found the same rollout, and reports it.
+		case err != nil:
 			return err
-		}
-		if owned { // Several bridges may find the same rollout. Only the bridge that took it over reports it.
-			g.metrics.recordOutcome(rollout.Stopped)
-			g.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
+		default:
+			s.recordOutcome(rollout.Stopped)
+			s.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
 				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
 				"wavesStarted", c.StartedWaveCount, "user", c.User)
 		}
 	}
 	var activeGroups []string
-	for _, spec := range g.Specs() {
+	for _, spec := range s.Directory.Specs() {
 		activeGroups = append(activeGroups, spec.Name)
 	}
-	if err := g.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows, activeGroups...); err != nil {
+	if err := s.DesiredState.PruneGroupObjects(ctx, desiredStateTTL, maxCleanupRows, activeGroups...); err != nil {
 		return err
 	}
-	if err := g.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows); err != nil {
+	if err := s.Journal.PruneRollouts(ctx, journalTTL, maxCleanupRows); err != nil {
 		return err
 	}
-	return g.Rollbacks.PrunePreviousStates(ctx, minPreviousStateTTL, journalTTL, maxPreviousStateBytes)
+	return s.Journal.PrunePreviousStates(ctx, minPreviousStateTTL, journalTTL, maxPreviousStateBytes)
 }

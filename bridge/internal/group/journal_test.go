@@ -24,7 +24,7 @@ func (w *fixture) crashDuring(t *testing.T, op *linkv1.Operation, crashMember st
 		}
 		return nil, "", nil
 	}
-	runOn(call.WithResumption(ctx, call.Resumption{SendToken: func(id string) { resume = id }}), b.groups(), op, true)
+	runWithOptions(ctx, b.groups(), op, resumable(call.Resumption{SendToken: func(id string) { resume = id }}))
 	w.intercept = nil
 	if resume == "" || w.journal[resume].State != "running" {
 		t.Fatalf("the journal has %+v", w.journal)
@@ -35,7 +35,7 @@ func (w *fixture) crashDuring(t *testing.T, op *linkv1.Operation, crashMember st
 // resumeCommand resumes an interrupted change on a new bridge.
 func (w *fixture) resumeCommand(t *testing.T, op *linkv1.Operation, resume string) (output, problem string) {
 	t.Helper()
-	return runOn(call.WithResumption(t.Context(), call.Resumption{Token: resume}), w.groups(), op, true)
+	return runWithOptions(t.Context(), w.groups(), op, resumable(call.Resumption{Token: resume}))
 }
 
 func TestResume_ChangesEachMemberOnce(t *testing.T) {
@@ -105,7 +105,7 @@ func TestRetry_ContinuesInterruptedRestart(t *testing.T) {
 		w.kubectl("*", applyWeb("1"))
 		w.crashDuring(t, restart, "shop-01")
 		time.Sleep(abandonedRolloutTimeout + time.Second)
-		if err := w.groups().cleanUpJournal(t.Context()); err != nil {
+		if err := w.groups().Supervisor.cleanUpJournal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for id, c := range w.journal {

@@ -60,13 +60,6 @@ type memberResult struct {
 	decoder *plan.SharedDecoder
 }
 
-type sharedDecoderKey struct{}
-
-// withSharedDecoder lets the objects that are read with the returned context share memory. They must not be modified.
-func withSharedDecoder(ctx context.Context) context.Context {
-	return context.WithValue(ctx, sharedDecoderKey{}, &plan.SharedDecoder{})
-}
-
 func successResult(member string) memberResult {
 	return memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 }
@@ -112,41 +105,84 @@ func (a *memberResult) isNotFound() bool {
 			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
 }
 
-// runOnMember runs an operation on a member. Each call has its own size limit for the output, so concurrent commands
+// Client sends the operations of one group to its members. It is a value: each With method returns a modified copy.
+type Client struct {
+	pool    *Pool
+	queue   shareQueue
+	options call.Options
+	// admittedMember is the member on which the client's operations are already admitted, or "".
+	admittedMember string
+	decoder        *plan.SharedDecoder
+}
+
+// Client returns a client for a group's ordinary operations.
+func (p *Pool) Client(group string) Client {
+	return Client{pool: p, queue: p.operations, options: call.Options{Group: group}}
+}
+
+// RollbackClient returns a client that uses the capacity that is reserved for rollbacks.
+func (p *Pool) RollbackClient(group string) Client {
+	return Client{pool: p, queue: p.rollbacks, options: call.Options{Group: group}}
+}
+
+// PreviewClient returns a client whose dry runs are allowed during a freeze, because no change follows them.
+func (p *Pool) PreviewClient(group string) Client {
+	return Client{pool: p, queue: p.operations, options: call.Options{Group: group, IsPreview: true}}
+}
+
+// WithRepeatedReads returns a client whose reads are omitted from the operation history.
+func (c Client) WithRepeatedReads() Client {
+	c.options.IsRepeatedRead = true
+	return c
+}
+
+// WithSharedDecoder returns a client whose decoded objects share memory. They must not be modified.
+func (c Client) WithSharedDecoder() Client {
+	c.decoder = &plan.SharedDecoder{}
+	return c
+}
+
+// Read runs a read or a dry run on a member. Each call has its own size limit for the output, so concurrent commands
 // cannot cause the output to be truncated.
-func (g *Groups) runOnMember(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
-	return g.runOnMemberWithBuffer(ctx, member, op, mutation, newObjectBuffer())
+func (c Client) Read(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	return c.runWithBuffer(ctx, member, op, newObjectBuffer())
+}
+
+// Write runs a change on a member. An agent runs the changes with the same operationID once, unless the ID is empty.
+func (c Client) Write(ctx context.Context, member string, op *linkv1.Operation, operationID string) memberResult {
+	c.options.IsMutation, c.options.OperationID = true, operationID
+	return c.runWithBuffer(ctx, member, op, newObjectBuffer())
 }
 
 // newObjectBuffer returns a buffer that shares its size limit with no other buffer.
 func newObjectBuffer() *limitedBuffer {
-	return &limitedBuffer{sharedByteCount: new(atomic.Int64), maxBytes: limits.ObjectBytes}
+	return newBuffer(new(atomic.Int64), limits.ObjectBytes)
 }
 
 // runWithReadTimeout runs a read or a dry run on a member. The timeout does not include the wait for capacity.
-func (g *Groups) runWithReadTimeout(ctx context.Context, member string, op *linkv1.Operation,
+func (c Client) runWithReadTimeout(ctx context.Context, member string, op *linkv1.Operation,
 	output *limitedBuffer) memberResult {
-	ctx, release, err := g.admit(ctx, member)
+	c, release, err := c.admit(ctx, member)
 	if err != nil {
 		return memberResult{member: member, err: err}
 	}
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	return g.runOnMemberWithBuffer(ctx, member, op, false, output)
+	return c.runWithBuffer(ctx, member, op, output)
 }
 
-func (g *Groups) runOnMemberWithBuffer(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+// runWithBuffer is like Read, with a buffer from the caller.
+func (c Client) runWithBuffer(ctx context.Context, member string, op *linkv1.Operation,
 	output *limitedBuffer) memberResult {
-	ctx, release, err := g.admit(ctx, member)
+	c, release, err := c.admit(ctx, member)
 	if err != nil {
 		return memberResult{member: member, err: err}
 	}
 	defer release()
-	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
-	decoder, _ := ctx.Value(sharedDecoderKey{}).(*plan.SharedDecoder)
+	outcome, err := c.pool.Runner.Run(ctx, member, op, c.options, output)
 	return memberResult{member: member, outcome: outcome, err: err, output: output.buf.Bytes(),
-		truncated: output.truncated, decoder: decoder}
+		truncated: output.truncated, decoder: c.decoder}
 }
 
 // retryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.
@@ -160,8 +196,8 @@ func retryWhileDisconnected(ctx context.Context, deadline time.Time, call func()
 }
 
 // agentDeadline returns the time until which an operation that starts now waits for disconnected agents.
-func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
-	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.startedAt)))
+func (p *Pool) agentDeadline(r *groupspec.Spec) time.Time {
+	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(p.startedAt)))
 }
 
 // newGet returns the request that reads an object.
@@ -170,8 +206,8 @@ func newGet(ref plan.Ref) *linkv1.Get {
 }
 
 // getObject reads an object from a member. If the object does not exist, it returns nil and a successful result.
-func (g *Groups) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, memberResult) {
-	ctx, get, release, err := g.admitGet(ctx, member, get)
+func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, memberResult) {
+	c, get, release, err := c.admitGet(ctx, member, get)
 	if err != nil {
 		return nil, memberResult{member: member, err: err}
 	}
@@ -179,10 +215,10 @@ func (g *Groups) getObject(ctx context.Context, member string, get *linkv1.Get) 
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}
-	a := g.runOnMember(ctx, member, op, false)
+	a := c.Read(ctx, member, op)
 	switch {
 	case a.isNotFound():
-		return nil, memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+		return nil, successResult(member)
 	case !a.ok():
 		return nil, a
 	}
@@ -192,24 +228,24 @@ func (g *Groups) getObject(ctx context.Context, member string, get *linkv1.Get) 
 }
 
 // getObjectWithRetry is like getObject, but retries until the deadline while the agent is disconnected.
-func (g *Groups) getObjectWithRetry(ctx context.Context, deadline time.Time, member string,
+func (c Client) getObjectWithRetry(ctx context.Context, deadline time.Time, member string,
 	ref plan.Ref) (live plan.Object, a memberResult) {
 	a = retryWhileDisconnected(ctx, deadline, func() (a memberResult) {
-		live, a = g.getObject(ctx, member, newGet(ref))
+		live, a = c.getObject(ctx, member, newGet(ref))
 		return a
 	})
 	return live, a
 }
 
 // listObjects lists the objects of ref's kind in ref's namespace. An unknown kind has no objects.
-func (g *Groups) listObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
+func (c Client) listObjects(ctx context.Context, member string, ref plan.Ref, selector string) ([]plan.Object,
 	memberResult) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	op := &linkv1.Operation{Caller: callerOf(ctx), Operation: &linkv1.Operation_List{List: &linkv1.List{
 		Kinds: []string{ref.Kind}, Namespace: ref.Namespace, LabelSelector: selector}}}
 	a := retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
-		return g.runOnMember(ctx, member, op, false)
+		return c.Read(ctx, member, op)
 	})
 	switch {
 	case a.isNotFound():
@@ -268,6 +304,14 @@ type limitedBuffer struct {
 	maxBytes        int64
 	truncated       bool
 }
+
+// newBuffer returns an empty buffer.
+func newBuffer(sharedByteCount *atomic.Int64, maxBytes int64) *limitedBuffer {
+	return &limitedBuffer{sharedByteCount: sharedByteCount, maxBytes: maxBytes}
+}
+
+// Len returns the number of bytes that the buffer holds.
+func (b *limitedBuffer) Len() int { return b.buf.Len() }
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
 	if !b.truncated && b.sharedByteCount.Add(int64(len(p))) > b.maxBytes {

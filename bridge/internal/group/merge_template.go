@@ -17,7 +17,7 @@ import (
 // If the group enables substitution, the last applied manifest of a versioned object is first replaced with its
 // template, or removed if the member's values have changed. Clouddriver therefore reuses a version only if that version
 // is still correct in every member that has it.
-func (g *Groups) listMerger(ctx context.Context, spec *groupspec.Spec) func([]memberResult) ([]byte, error) {
+func (q *Reader) listMerger(ctx context.Context, spec *groupspec.Spec) func([]memberResult) ([]byte, error) {
 	if !spec.Substitute {
 		return mergeLists
 	}
@@ -27,7 +27,8 @@ func (g *Groups) listMerger(ctx context.Context, spec *groupspec.Spec) func([]me
 			if !mayHaveTemplate(a.output) {
 				continue
 			}
-			if results[i].output, err = listWithTemplates(a.output, g.lookupFor(ctx, spec, a.member)); err != nil {
+			if results[i].output, err = listWithTemplates(a.output,
+				q.Directory.lookupFor(ctx, spec, a.member)); err != nil {
 				return nil, fmt.Errorf("%s: %w", a.member, err)
 			}
 		}

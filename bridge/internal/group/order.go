@@ -18,9 +18,12 @@ import (
 // conflicting rollouts detects the conflict. If the newer rollout detects it, the newer rollout requests a stop of the
 // older rollout and waits. If the older rollout detects it, the older rollout stops before it changes anything.
 
+// sequencer orders a rollout relative to other rollouts and rollbacks.
+type sequencer struct{ *execution }
+
 // checkConcurrentRollouts looks for conflicts between this rollout, which must be in the journal, and other rollouts.
 // It returns either the reason why this rollout must stop, or the ID of an older rollout to wait for.
-func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
+func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
 	err error) {
 	var members []string
 	for _, m := range state.Members {
@@ -28,27 +31,27 @@ func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.S
 			members = append(members, m.Name)
 		}
 	}
-	claims := e.claimedObjects()
-	rows, err := e.groups.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
-	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
+	claims := s.claimedObjects()
+	rows, err := s.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(s.requestedAt))
+	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == s.id })
 	if err != nil || ownIndex < 0 { // A rollout that changes no named object is not in rows, and cannot conflict.
 		return "", "", err
 	}
 	for _, row := range rows {
-		if row.ID == e.id {
+		if row.ID == s.id {
 			continue
 		}
-		changed, conflicts := e.groups.findConflict(ctx, row, members, claims)
-		e.recordConflictingMembers(changed)
-		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, e.id)) > 0
+		changed, conflicts := s.findConflict(ctx, row, members, claims)
+		s.recordConflictingMembers(changed)
+		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
 		switch {
 		case !conflicts:
-		case e.isSync && row.State != stateInterrupted:
+		case s.isSync && row.State != stateInterrupted:
 			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
 		case newer && row.Verb != syncVerb && row.Verb != store.RollbackVerb: // These two never supersede a rollout.
 			return supersededReason(row), "", nil
 		default:
-			active, err := e.stopOlderRollout(ctx, row)
+			active, err := s.stopOlderRollout(ctx, row)
 			if err != nil {
 				return "", "", err
 			}
@@ -63,9 +66,9 @@ func (e *execution) checkConcurrentRollouts(ctx context.Context, state rollout.S
 // findConflict reports whether another rollout conflicts with this rollout in any of its members. If so, it also
 // returns the members that the other rollout may have changed so far. A rollout that cannot be read counts as a
 // conflict.
-func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []string,
+func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
-	other, err := g.decodeRecord(ctx, row)
+	other, err := s.Journal.decodeRecord(ctx, row)
 	if err != nil {
 		return members, true
 	}
@@ -82,26 +85,26 @@ func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []
 	return changed, conflicts
 }
 
-func (e *execution) recordConflictingMembers(members []string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.detail.ConflictingMembers == nil {
-		e.detail.ConflictingMembers = map[string]bool{}
+func (s sequencer) recordConflictingMembers(members []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.detail.ConflictingMembers == nil {
+		s.detail.ConflictingMembers = map[string]bool{}
 	}
 	for _, member := range members {
-		e.detail.ConflictingMembers[member] = true
+		s.detail.ConflictingMembers[member] = true
 	}
 }
 
 // stopOlderRollout requests a stop of an older rollout, and reports whether that rollout may still change members.
-func (e *execution) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
+func (s sequencer) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
 	if row.State != string(rollout.Running) && row.State != stateInterrupted {
 		return false, nil
 	}
 	if row.StopReason == "" {
 		// Request the stop, and report that the rollout may still change members. The heartbeat age in row was read
 		// before this request, so it does not prove that the rollout has stopped.
-		return true, e.groups.Journal.StopRollout(ctx, row.ID, supersededReason(e.journalRow))
+		return true, s.Journal.StopRollout(ctx, row.ID, supersededReason(s.lease.Row))
 	}
 	return row.State != stateInterrupted && row.HeartbeatAge < rollout.OwnerHeartbeatTimeout, nil
 }

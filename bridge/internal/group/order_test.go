@@ -113,7 +113,7 @@ func TestRollout_StopsOnRequest(t *testing.T) {
 		"account shop-02 is frozen": func(_ *testing.T, w *fixture) { w.freeze("shop-02") },
 		"aborted by grace": func(t *testing.T, w *fixture) {
 			for _, id := range []string{"unknown", ""} {
-				result, err := w.groups().Abort(t.Context(), "shops", id, "grace")
+				result, err := w.groups().Supervisor.Abort(t.Context(), "shops", id, "grace")
 				if err != nil || (len(result.IDs) == 1) != (id == "") {
 					t.Errorf("abort %q: got %v, %v", id, result.IDs, err)
 				}
@@ -127,7 +127,7 @@ func TestRollout_StopsOnRequest(t *testing.T) {
 			w.setBehavior("shop-00", "") // The canary becomes healthy before the next heartbeat.
 			expectText(t, <-ended, want, "1 of 3 clusters changed")
 			w.expect(t, webKey, "1 - -", imageField)
-			list, err := w.groups().Rollouts(t.Context(), "shops", "", 1)
+			list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", "", 1)
 			must.NoError(t, err)
 			expectText(t, list[0].State+": "+list[0].Reason, "stopped: ", want)
 		})

@@ -54,7 +54,7 @@ type storedOutput struct {
 
 // encryptOutputs encodes and encrypts outputs for the journal. It omits the cluster's messages about steps that may
 // involve a Secret.
-func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
+func (j *Journal) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
 	if o == nil || len(o.steps) == 0 {
 		return nil, nil
 	}
@@ -74,16 +74,16 @@ func (g *Groups) encryptOutputs(id string, o *planOutputs) ([]byte, error) {
 	}
 	first := all[0]
 	first.Member, first.More = o.member, all[1:]
-	return g.encryptJSON(id, first)
+	return j.encryptJSON(id, first)
 }
 
 // decryptOutputs returns the outputs stored in a journal row, or nil if no member has applied the change yet.
-func (g *Groups) decryptOutputs(row store.Rollout) (o *planOutputs, err error) {
+func (j *Journal) decryptOutputs(row store.Rollout) (o *planOutputs, err error) {
 	if len(row.EncryptedOutput) == 0 {
 		return o, nil
 	}
 	var first storedOutput
-	if err := g.decryptJSON(row.ID, row.EncryptedOutput, &first); err != nil {
+	if err := j.decryptJSON(row.ID, row.EncryptedOutput, &first); err != nil {
 		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 	}
 	o = &planOutputs{member: first.Member}

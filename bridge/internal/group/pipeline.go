@@ -34,14 +34,14 @@ func pipelineID(execution string) string {
 
 // loadPipelineState returns the state of the caller's pipeline. It ignores the rollout whose ID is except. It also
 // ignores the earlier runs of a restarted stage.
-func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
+func (j *Journal) loadPipelineState(ctx context.Context, group, except string) (s pipelineState, err error) {
 	execution := call.CallerOf(ctx).Execution
 	if execution == "" {
 		return s, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.PipelineRollouts(ctx, group, pipelineID(execution))
+	rows, err := j.PipelineRollouts(ctx, group, pipelineID(execution))
 	if err != nil {
 		return s, err
 	}
@@ -55,7 +55,7 @@ func (g *Groups) loadPipelineState(ctx context.Context, group, except string) (s
 			continue
 		}
 		restarted[row.ExecutionHeader] = true
-		r, err := g.decodeRecord(ctx, row)
+		r, err := j.decodeRecord(ctx, row)
 		if err != nil {
 			return pipelineState{}, err
 		}

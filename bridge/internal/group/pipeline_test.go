@@ -103,10 +103,10 @@ func TestPipeline_ResumedCommandKeepsFailureLimit(t *testing.T) {
 		time.AfterFunc(10*time.Second, func() { w.withLock(b.crash) })
 		var resumption call.Resumption
 		caller := call.Caller{Execution: "release:second:1"}
-		ctx = call.WithResumption(ctx, call.Resumption{SendToken: func(id string) { resumption.Token = id }})
-		runOn(call.WithCaller(ctx, caller), b.groups(), applyWeb("3").op(), true)
-		ctx = call.WithResumption(call.WithCaller(t.Context(), caller), resumption)
-		_, problem := runOn(ctx, w.groups(), applyWeb("3").op(), true)
+		runWithOptions(call.WithCaller(ctx, caller), b.groups(), applyWeb("3").op(),
+			resumable(call.Resumption{SendToken: func(id string) { resumption.Token = id }}))
+		ctx = call.WithCaller(t.Context(), caller)
+		_, problem := runWithOptions(ctx, w.groups(), applyWeb("3").op(), resumable(resumption))
 		expectText(t, problem, "stopped in wave 1")
 		w.expect(t, webKey, "3 2 2", imageField)
 	})

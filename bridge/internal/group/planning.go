@@ -19,13 +19,12 @@ import (
 
 var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 
-// PlanningRead implements plugin.GroupRunner. It runs a read that Clouddriver makes while the plugin computes the plan
+// PlanningRead runs a read that Clouddriver makes while the plugin computes the plan
 // for a member. The read normally goes to that member. The lists that a deploy reads are an exception: Clouddriver
 // chooses version numbers from them, so they are merged from all members.
-func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
+func (q *Reader) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
-	ctx = call.WithGroup(ctx, group)
-	r, members, err := g.resolveGroup(group)
+	r, members, err := q.Directory.resolveGroup(group)
 	if err == nil && r == nil {
 		err = fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
@@ -41,26 +40,26 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if !isMerged && slices.Contains(members, member) {
 		members = []string{member}
 	}
-	if err := authorizeRead(ctx, g.Accounts, actionPlan, op, members...); err != nil {
+	if err := q.Directory.authorizeRead(ctx, actionPlan, op, members...); err != nil {
 		return groupFailure(r, err), call.ReadScopeMember, nil
 	}
 	if isMerged {
-		return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
+		return q.readMergedWithRetry(ctx, q.Pool.agentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
 	}
 	if member == "" {
 		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
 	}
 	if member == group && deploys {
-		return g.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
+		return q.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
 	}
 	if !slices.Contains(members, member) {
 		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
-	a := retryWhileDisconnected(ctx, g.agentDeadline(r), func() memberResult {
-		return g.readWithSharedBuffer(ctx, member, op)
+	a := retryWhileDisconnected(ctx, q.Pool.agentDeadline(r), func() memberResult {
+		return q.readWithSharedBuffer(ctx, group, member, op)
 	})
 	if deploys && a.failedWith("NotFound") {
-		a = g.getLatestVersion(ctx, op, a)
+		a = q.getLatestVersion(ctx, group, op, a)
 	}
 	if a.err == nil && a.truncated {
 		a.err = errOutputTooLong
@@ -75,7 +74,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 // strategy, Clouddriver overwrites the replicas in the plan of every member that has the workload. Only the plan of
 // this member keeps the manifest's own replicas, which may be a placeholder, for the desired state. The plan never
 // runs.
-func (g *Groups) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
 	get := op.GetGet()
 	if ref := (plan.Ref{Kind: get.GetKind(), Name: get.GetName()}); ref.IsController() {
@@ -84,28 +83,28 @@ func (g *Groups) readForNewMember(ctx context.Context, r *groupspec.Spec, member
 			Message: ref.String() + " not found",
 		}}}
 	}
-	return g.readMergedWithRetry(ctx, g.agentDeadline(r), r, members, op, output)
+	return q.readMergedWithRetry(ctx, q.Pool.agentDeadline(r), r, members, op, output)
 }
 
 // readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all
-// concurrent group reads share and which is larger than the limit of runOnMember.
-func (g *Groups) readWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
-	a := g.runOnMemberWithBuffer(ctx, member, op, false, &limitedBuffer{sharedByteCount: &g.bufferedBytes,
-		maxBytes: limits.GroupOutputBytes})
-	g.bufferedBytes.Add(-int64(len(a.output)))
+// concurrent group reads share and which is larger than the limit for one object.
+func (q *Reader) readWithSharedBuffer(ctx context.Context, group, member string, op *linkv1.Operation) memberResult {
+	a := q.Pool.Client(group).runWithBuffer(ctx, member, op, newBuffer(&q.bufferedBytes, limits.GroupOutputBytes))
+	q.bufferedBytes.Add(-int64(len(a.output)))
 	return a
 }
 
 // getLatestVersion returns the member's own latest version of a versioned workload, after a read of another version
 // failed with NotFound. To preserve a workload's replica count, Clouddriver reads the latest version in the whole
 // group. A member that lacks that version must still keep its own replica count.
-func (g *Groups) getLatestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
+func (q *Reader) getLatestVersion(ctx context.Context, group string, op *linkv1.Operation,
+	notFound memberResult) memberResult {
 	get := op.GetGet()
 	match := versionedNamePattern.FindStringSubmatch(get.GetName())
 	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
 		return notFound
 	}
-	a := g.readWithSharedBuffer(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
+	a := q.readWithSharedBuffer(ctx, group, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
 		Operation: &linkv1.Operation_List{
 			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
 		}})

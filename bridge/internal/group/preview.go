@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -25,24 +24,25 @@ var ErrInvalidManifests = errors.New("invalid manifests")
 
 // DiffAccount returns what a pipeline that deploys the manifests would change in an ordinary account. namespace applies
 // to the manifests that have none. The report has confidential values (diff.Privileged).
-func (g *Groups) DiffAccount(ctx context.Context, account string, manifests []byte, namespace string) (*diff.Report,
+func (cr *Comparer) DiffAccount(ctx context.Context, account string, manifests []byte, namespace string) (*diff.Report,
 	error) {
-	return g.preview(ctx, &groupspec.Spec{}, []string{account}, manifests, namespace)
+	return cr.preview(ctx, &groupspec.Spec{}, []string{account}, manifests, namespace)
 }
 
 // DiffGroup is like DiffAccount, for all members of a group.
-func (g *Groups) DiffGroup(ctx context.Context, name string, manifests []byte, namespace string) (*diff.Report, error) {
-	spec, members, err := g.resolveGroup(name)
+func (cr *Comparer) DiffGroup(ctx context.Context, name string, manifests []byte,
+	namespace string) (*diff.Report, error) {
+	spec, members, err := cr.Directory.resolveGroup(name)
 	if err != nil {
 		return nil, err
 	}
 	if spec == nil {
 		return nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
 	}
-	return g.preview(call.WithGroup(ctx, name), spec, members, manifests, namespace)
+	return cr.preview(ctx, spec, members, manifests, namespace)
 }
 
-func (g *Groups) preview(ctx context.Context, spec *groupspec.Spec, members []string, manifests []byte,
+func (cr *Comparer) preview(ctx context.Context, spec *groupspec.Spec, members []string, manifests []byte,
 	namespace string) (*diff.Report, error) {
 	op := &linkv1.Operation{
 		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifests, Namespace: namespace}},
@@ -50,27 +50,32 @@ func (g *Groups) preview(ctx context.Context, spec *groupspec.Spec, members []st
 	if err := validatePreview(op); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidManifests, err)
 	}
-	run, done, err := g.startComparison(ctx, members)
+	run, done, err := cr.startComparison(ctx, spec.Name, members)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	plans, err := g.planMembers(ctx, spec, members, []*linkv1.Operation{op}, rand.Text())
+	set := newPlanSet(spec, members)
+	shared, err := plan.New([]*linkv1.Operation{op}, rand.Text(), callerOf(ctx))
+	if err == nil {
+		set.setSharedPlan(shared, nil)
+		err = set.substitute(ctx, cr.Directory, nil)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidManifests, err)
 	}
 	survey := &versionSurvey{spec: spec, isReusable: map[string]map[string]bool{}}
 	run.prepare(func(c *memberComparison) {
-		if p := plans[c.member]; p.planningFailed() {
+		if p := set.plans[c.member]; p.planningFailed() {
 			c.problem = p.problem.Reason
-		} else if err := g.validateScope(c.ctx, c.member, p.Plan); err != nil {
+		} else if err := cr.Directory.validateScope(c.ctx, c.member, p.Plan); err != nil {
 			c.problem = err.Error()
 		} else {
 			c.surveyVersions(survey, p.Plan)
 		}
 	})
 	reused := survey.reusedVersions()
-	return run.compare(ctx, diffCommand, func(c *memberComparison) { c.previewPlan(plans[c.member].Plan, reused) })
+	return run.compare(ctx, diffCommand, func(c *memberComparison) { c.previewPlan(set.plans[c.member].Plan, reused) })
 }
 
 func validatePreview(op *linkv1.Operation) error {

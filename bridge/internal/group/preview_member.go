@@ -67,7 +67,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 	var live plan.Object
 	if ref.Name != "" {
 		var result memberResult
-		if live, result = c.groups.getObject(c.ctx, c.member, newGet(ref)); !result.ok() {
+		if live, result = c.client.getObject(c.ctx, c.member, newGet(ref)); !result.ok() {
 			return c.recordFailure(result, step.MayTouchSecret), ""
 		}
 	}
@@ -117,7 +117,7 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 // Service cannot be read, its labels appear in the diff as removed.
 func (c *memberComparison) trafficLabels(live plan.Object) (names []string) {
 	for _, name := range diff.TrafficServices(live) {
-		service, _ := c.groups.getObject(c.ctx, c.member,
+		service, _ := c.client.getObject(c.ctx, c.member,
 			newGet(plan.Ref{Kind: "service", Namespace: live.Ref().Namespace, Name: name}))
 		names = slices.AppendSeq(names, maps.Keys(service.NestedObject("spec", "selector")))
 	}

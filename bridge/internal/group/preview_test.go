@@ -20,7 +20,7 @@ import (
 
 func (w *fixture) preview(t *testing.T, manifests ...string) *diff.Report {
 	t.Helper()
-	report, err := w.groups().DiffGroup(t.Context(), "shops", []byte(strings.Join(manifests, "\n")), "")
+	report, err := w.groups().Comparer.DiffGroup(t.Context(), "shops", []byte(strings.Join(manifests, "\n")), "")
 	must.NoError(t, err)
 	if len(w.changed)+len(w.journal) > 0 {
 		t.Errorf("the diff changed %v and started %d rollouts", w.changed, len(w.journal))
@@ -37,7 +37,7 @@ func TestDiffGroup_RejectsInvalidManifests(t *testing.T) {
 			configMap("a", "1") + configMap("a", "2"):                 "defined more than once",
 			strings.Replace(configMap("a", "1"), `"n"`, `"other"`, 1): `is in namespace "other", not in "n"`,
 		} {
-			_, err := w.groups().DiffGroup(t.Context(), "shops", []byte(manifests), "n")
+			_, err := w.groups().Comparer.DiffGroup(t.Context(), "shops", []byte(manifests), "n")
 			if !errors.Is(err, ErrInvalidManifests) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", manifests, err, want)
 			}
@@ -107,7 +107,7 @@ func TestDrift_ReportsUncheckedResourcesAndSkipsOldVersions(t *testing.T) {
 		}
 		w.setConnected("shop-01", false)
 		w.dryRuns = nil
-		report, err := w.groups().Drift(t.Context(), "shops", nil)
+		report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 		must.NoError(t, err)
 		expectSummary(t, report,
 			"replicaset/n/api-v001: 1 cluster: unknown [cannot get replicasets] (shop-00); 1 cluster: unchanged (shop-02)",
@@ -125,7 +125,7 @@ func TestDrift_ExplainsChangedValues(t *testing.T) {
 		w.accounts[1].Labels, w.accounts[2].Labels = w.accounts[0].Labels, w.accounts[0].Labels
 		w.mustRollOut(t, deploy(applyWeb("web:((fairlead.labels.tag))")))
 		w.accounts[2].Labels = map[string]string{"tag": "2"}
-		report, err := w.groups().Drift(t.Context(), "shops", nil)
+		report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 		must.NoError(t, err)
 		expectSummary(t, report, "deployment/n/web: 2 clusters: unchanged; "+
 			"1 cluster: template.image 2 → 1 [deployed with other values than the group has now] (shop-02)")
@@ -142,7 +142,8 @@ func TestDiffGroup_SelectsOneVersionForAllMembers(t *testing.T) {
 			w.setValues("s", "l")
 			w.deployVersion(t, c.deployed)
 			w.setValues("s", c.large)
-			report, err := w.groups().DiffGroup(t.Context(), "shops", []byte(configMap("a", tagPlaceholder)), "")
+			report, err := w.groups().Comparer.DiffGroup(t.Context(), "shops", []byte(configMap("a", tagPlaceholder)),
+				"")
 			must.NoError(t, err)
 			expectText(t, strings.Join(report.Summary(), "\n"), c.want)
 			if isNew := w.deployVersion(t, tagPlaceholder) != "v000"; isNew != report.HasChanges {
@@ -167,15 +168,15 @@ func (r *largeListRunner) add(n int) {
 	r.maxBytes = max(r.maxBytes, r.buffered)
 }
 
-func (r *largeListRunner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (r *largeListRunner) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	buffer, isLimited := output.(*limitedBuffer)
 	if op.GetList() == nil || !isLimited {
-		return r.Runner.Run(ctx, account, op, mutation, output)
+		return r.Runner.Run(ctx, account, op, opts, output)
 	}
 	_, err := io.WriteString(output, `{"items":[]}`+strings.Repeat(" ", 3<<20))
-	r.add(buffer.buf.Len())
-	defer r.add(-buffer.buf.Len())
+	r.add(buffer.Len())
+	defer r.add(-buffer.Len())
 	time.Sleep(time.Second)
 	return doneOutcome(), err
 }
@@ -186,9 +187,9 @@ func TestDiffGroup_LimitsMemoryOfLists(t *testing.T) {
 			w.addMember()
 		}
 		g := w.groups()
-		runner := &largeListRunner{Runner: g.Runner}
-		g.Runner = runner
-		report, err := g.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
+		runner := &largeListRunner{Runner: g.pool.Runner}
+		g.pool.Runner = runner
+		report, err := g.Comparer.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
 		must.NoError(t, err)
 		expectText(t, strings.Join(report.Summary(), "\n"), "12 clusters: created")
 		if runner.maxBytes > 2*limits.ObjectBytes {
@@ -201,7 +202,7 @@ func TestDiffGroup_WaitsForCapacity(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g := w.groups()
 		time.AfterFunc(2*readTimeout, occupy(t, g, "shop-00"))
-		report, err := g.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
+		report, err := g.Comparer.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
 		must.NoError(t, err)
 		expectText(t, strings.Join(report.Summary(), "\n"), "3 clusters: created")
 		time.Sleep(2 * readTimeout)
@@ -235,7 +236,7 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))))
 			c.deploy(t, w)
-			report, err := w.groups().Drift(t.Context(), "shops", nil)
+			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)
 			if expectText(t, strings.Join(report.Summary(), "\n"), c.want); !report.Incomplete {
 				t.Error("the report is complete")

@@ -66,7 +66,7 @@ func (c *memberComparison) appliedTemplate(spec *groupspec.Spec, version plan.Ob
 	if applied == nil || !spec.Substitute || !mayHaveTemplate([]byte(version.Annotation(plan.LastAppliedAnnotation))) {
 		return applied
 	}
-	template, _ := substitution.RecoverTemplate(applied, c.groups.lookupFor(c.ctx, spec, c.member))
+	template, _ := substitution.RecoverTemplate(applied, c.comparer.Directory.lookupFor(c.ctx, spec, c.member))
 	return template // It is nil if the member's values have changed.
 }
 

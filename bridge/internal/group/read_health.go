@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/limits"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -28,29 +27,29 @@ const (
 )
 
 // CheckHealth implements plugin.HealthChecker for groups and single accounts.
-func (g *Groups) CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
+func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
 	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
-	r, members, err := g.resolveGroup(account)
+	r, members, err := q.Directory.resolveGroup(account)
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case r == nil:
-		return g.checker.Check(ctx, account, op, holdTimeout, output)
+		return q.Checker.Check(ctx, account, op, holdTimeout, output)
 	}
-	if err := authorize(ctx, g.Accounts, actionRead, members...); err != nil {
+	if err := q.Directory.authorize(ctx, actionRead, members...); err != nil {
 		return groupFailure(r, err), nil, nil
 	}
 	// Without the journal, a stage could succeed while its rollout is rolled back, or fail without a rollback.
-	wait, err := g.findStageWait(ctx, r.Name, op.GetGet())
+	wait, err := q.Supervisor.findStageWait(ctx, r.Name, op.GetGet())
 	switch {
 	case err != nil && r.AutoRollback:
 		return groupFailure(r, err), nil, nil
 	case wait != nil && wait.hasFailed():
 		return wait.writeFailure(output)
 	}
-	status := g.checkMembers(call.WithGroup(ctx, r.Name), r, members, op, holdTimeout, wait)
+	status := q.checkMembers(ctx, r, members, op, holdTimeout, wait)
 	if wait != nil {
-		if status.health, err = wait.record(ctx, status.readings, status.health); err != nil {
+		if status.health, err = wait.observe(ctx, status.readings, status.health); err != nil {
 			return groupFailure(r, err), nil, nil
 		}
 	}
@@ -69,26 +68,26 @@ type mergedStatus struct {
 
 // checkMembers reads an object with its causes from the members (see read_verified.go), and holds the read for up to
 // holdTimeout. wait may be nil.
-func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	holdTimeout time.Duration, wait *stageWait) mergedStatus {
 	adapt := func(member string, op *linkv1.Operation) *linkv1.Operation {
-		op = g.checker.WithDiagnosis(member, op)
+		op = q.Checker.WithDiagnosis(member, op)
 		wait.setNamespace(member, op.GetGet())
 		return op
 	}
-	found, failure, release := g.readRemainingMembers(ctx, time.Time{}, r, members, op, adapt,
-		g.readVerifiedMember(ctx, r.Name, members, op))
+	found, failure, release := q.readMembers(ctx, time.Time{}, r, members, op, adapt,
+		q.readVerifiedMember(ctx, r.Name, members, op))
 	defer release()
 	if failure != nil {
 		return mergedStatus{outcome: failure}
 	}
-	readings, err := g.assessMembers(found)
+	readings, err := q.assessMembers(found)
 	if err != nil {
 		return mergedStatus{outcome: groupFailure(r, err)}
 	}
 	// A hold keeps the members' responses in memory, so leave half of the shared buffer to other reads.
-	if g.bufferedBytes.Load() <= limits.GroupOutputBytes/2 {
-		g.checker.HoldRead(ctx, op, holdTimeout, readings)
+	if q.bufferedBytes.Load() <= limits.GroupOutputBytes/2 {
+		q.Checker.HoldRead(ctx, op, holdTimeout, readings)
 	}
 	if !slices.ContainsFunc(readings, func(m healthcheck.Reading) bool { return m.IsAssessed() }) {
 		return mergedStatus{outcome: readings[0].Outcome} // The object was deleted from every member during the hold.
@@ -99,7 +98,7 @@ func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 	if err != nil {
 		return mergedStatus{outcome: groupFailure(r, err)}
 	}
-	health := g.checker.Report(ctx, &worst)
+	health := q.Checker.Report(ctx, &worst)
 	if health != nil {
 		health.Reason = summarizeReasons(worst, readings)
 		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
@@ -109,8 +108,8 @@ func (g *Groups) checkMembers(ctx context.Context, r *groupspec.Spec, members []
 }
 
 // mergeObjects returns the least healthy of the members' objects.
-func (g *Groups) mergeObjects(results []memberResult) ([]byte, error) {
-	readings, err := g.assessMembers(results)
+func (q *Reader) mergeObjects(results []memberResult) ([]byte, error) {
+	readings, err := q.assessMembers(results)
 	if err != nil {
 		return nil, err
 	}
@@ -118,10 +117,10 @@ func (g *Groups) mergeObjects(results []memberResult) ([]byte, error) {
 }
 
 // assessMembers assesses each successful response with the policy of its member.
-func (g *Groups) assessMembers(results []memberResult) ([]healthcheck.Reading, error) {
+func (q *Reader) assessMembers(results []memberResult) ([]healthcheck.Reading, error) {
 	readings := make([]healthcheck.Reading, len(results))
 	for i, a := range results {
-		if readings[i] = g.checker.Assess(a.member, a.outcome, a.output); !readings[i].IsAssessed() {
+		if readings[i] = q.Checker.Assess(a.member, a.outcome, a.output); !readings[i].IsAssessed() {
 			return nil, fmt.Errorf("%s: %w", a.member, errNotAnObject)
 		}
 	}

@@ -39,25 +39,25 @@ type Cache interface {
 
 // verifiedMembers returns the members in which an object is known to be healthy, in the order of members. It returns
 // none if the journal or the cache cannot be read.
-func (g *Groups) verifiedMembers(ctx context.Context, group string, members []string, ref plan.Ref) []string {
-	if g.Cache == nil || len(members) <= 1 {
+func (q *Reader) verifiedMembers(ctx context.Context, group string, members []string, ref plan.Ref) []string {
+	if q.Cache == nil || len(members) <= 1 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
 	defer cancel()
-	fingerprints, kind := g.healthyFingerprints(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
+	fingerprints, kind := q.healthyFingerprints(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
 	verified := slices.DeleteFunc(slices.Clone(members), func(member string) bool {
-		return fingerprints[member] == nil || !g.Cache.IsCurrent(member, kind)
+		return fingerprints[member] == nil || !q.Cache.IsCurrent(member, kind)
 	})
 	// Built-in kinds other than workloads, such as ConfigMaps, have no health that could differ between members.
 	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
 		return verified
 	}
 	confirmed, decoder := map[string]bool{}, &plan.SharedDecoder{}
-	if err := g.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
+	if err := q.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
 		func(member string, body []byte) {
 			row, _ := decoder.Decode(body) // An invalid row has no object.
-			confirmed[member] = g.isHealthyRow(member, row, fingerprints[member])
+			confirmed[member] = q.isHealthyRow(member, row, fingerprints[member])
 		},
 	); err != nil {
 		return nil
@@ -67,13 +67,13 @@ func (g *Groups) verifiedMembers(ctx context.Context, group string, members []st
 
 // healthyFingerprints returns an object's fingerprint in each member in which the group's last rollout of the object
 // found it healthy. It returns none unless that rollout has succeeded.
-func (g *Groups) healthyFingerprints(ctx context.Context, group string, ref plan.Ref) map[string]*plan.Fingerprint {
-	rows, err := g.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
+func (q *Reader) healthyFingerprints(ctx context.Context, group string, ref plan.Ref) map[string]*plan.Fingerprint {
+	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
 	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
 		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > verifiedRolloutTTL {
 		return nil
 	}
-	r, err := g.decodeRecord(ctx, rows[0])
+	r, err := q.Journal.decodeRecord(ctx, rows[0])
 	if err != nil {
 		return nil
 	}
@@ -87,31 +87,31 @@ func (g *Groups) healthyFingerprints(ctx context.Context, group string, ref plan
 }
 
 // isHealthyRow reports whether a member's cache row has a healthy object with the given fingerprint.
-func (g *Groups) isHealthyRow(member string, row plan.Object, want *plan.Fingerprint) bool {
+func (q *Reader) isHealthyRow(member string, row plan.Object, want *plan.Fingerprint) bool {
 	object := row.NestedObject("attributes", "manifest")
 	if object == nil {
 		return false
 	}
 	got := object.ContentFingerprint()
 	return want.Matches(got) && want.Replicas == got.Replicas &&
-		g.HealthPolicy.For(member).Assess(object, nil).State == health.Healthy
+		q.HealthPolicy.For(member).Assess(object, nil).State == health.Healthy
 }
 
 // readVerifiedMember reads an object from the first verified member. If it is healthy there, readVerifiedMember returns
 // the response for all verified members. Otherwise, the cache is in doubt, and the caller must read every member.
-func (g *Groups) readVerifiedMember(ctx context.Context, group string, members []string,
+func (q *Reader) readVerifiedMember(ctx context.Context, group string, members []string,
 	op *linkv1.Operation) sharedResult {
 	get := op.GetGet()
-	verified := g.verifiedMembers(ctx, group, members,
+	verified := q.verifiedMembers(ctx, group, members,
 		plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()})
 	if len(verified) == 0 {
 		return sharedResult{}
 	}
-	a := g.runOnMember(ctx, verified[0], g.checker.WithDiagnosis(verified[0], op), false)
+	a := q.Pool.Client(group).Read(ctx, verified[0], q.Checker.WithDiagnosis(verified[0], op))
 	if !a.ok() || a.truncated {
 		return sharedResult{}
 	}
-	if r := g.checker.Assess(a.member, a.outcome, a.output); !r.IsAssessed() || r.State != health.Healthy {
+	if r := q.Checker.Assess(a.member, a.outcome, a.output); !r.IsAssessed() || r.State != health.Healthy {
 		return sharedResult{}
 	}
 	return sharedResult{result: a, members: verified}
@@ -129,14 +129,12 @@ var objectEventsPattern = regexp.MustCompile(`^involvedObject\.name=([^,]+),invo
 
 // membersForList returns the members on which to run a list. Deck polls an object together with its events. Those come
 // from the same members as the object's status: one verified member, and all members that are not verified.
-func (g *Groups) membersForList(ctx context.Context, group string, members []string, list *linkv1.List) []string {
+func (q *Reader) membersForList(ctx context.Context, group string, members []string, list *linkv1.List) []string {
 	match := objectEventsPattern.FindStringSubmatch(list.GetFieldSelector())
-	fromClouddriver := call.ResumptionOf(ctx).SendToken != nil
-	if !fromClouddriver || match == nil || len(list.GetKinds()) != 1 ||
-		plan.NormalizeKind(list.GetKinds()[0]) != "event" {
+	if match == nil || len(list.GetKinds()) != 1 || plan.NormalizeKind(list.GetKinds()[0]) != "event" {
 		return members
 	}
-	verified := g.verifiedMembers(ctx, group, members,
+	verified := q.verifiedMembers(ctx, group, members,
 		plan.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
 	if len(verified) == 0 {
 		return members

@@ -89,15 +89,14 @@ func (c *fakeCache) poll(t *testing.T, execution, args string) (r pollResult) {
 	}
 	defer func() { c.intercept = nil }()
 	g, op := c.groups(), inNamespace("-o json get "+args).op()
-	g.Cache = c
-	ctx := call.WithResumption(call.WithCaller(t.Context(), call.Caller{Execution: execution}),
-		call.Resumption{SendToken: func(string) {}})
+	g.Reader.Cache = c
+	ctx := call.WithCaller(t.Context(), call.Caller{Execution: execution})
 	if op.GetList() != nil {
-		_, r.problem = runOn(ctx, g, op, false)
+		_, r.problem = runWithOptions(ctx, g, op, call.Options{Resumption: fromOldPlugin.Resumption})
 		return r
 	}
 	var output bytes.Buffer
-	outcome, health, err := g.CheckHealth(ctx, "shops", op, 0, &output)
+	outcome, health, err := g.Reader.CheckHealth(ctx, "shops", op, 0, &output)
 	r.problem = (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
 	object, _ := plan.Decode(output.Bytes()) // A failed read has no object.
 	r.healthy, r.member = r.problem == "" && health == nil, object.Annotation(MemberAnnotation)

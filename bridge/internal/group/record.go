@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -88,11 +89,9 @@ type memberDetail struct {
 	Objects map[string]trackedObject `json:"objects,omitempty"`
 	// WasHealthy is true once the member has passed a health check. Restarts count from then on.
 	WasHealthy bool `json:"wasHealthy,omitempty"`
-	// runningTemplates has the pod templates that have pods after the change. Only the preflight sets it.
-	runningTemplates []podTemplate
 	// firstCheckAt is when this bridge began to check the member's health. It is not stored, because bridges do not
 	// share a clock.
-	firstCheckAt time.Time
+	firstCheckAt time.Time `json:"-"`
 }
 
 // trackedObject records the fingerprints of one object that a rollout changes in one member. Each fingerprint is nil
@@ -110,7 +109,7 @@ type trackedObject struct {
 	Soak            soakedObject `json:"soak,omitzero"`
 	// unobservedVersion is the resourceVersion after the change, if the object's controller had not yet seen that
 	// change. The first health check clears it.
-	unobservedVersion string
+	unobservedVersion string `json:"-"`
 }
 
 func (m *memberDetail) clone() *memberDetail {
@@ -150,57 +149,57 @@ type journalRecord struct {
 
 func rolloutEncryptionContext(id string) string { return store.RolloutSecretPrefix + id }
 
-func (g *Groups) encryptJSON(id string, value any) ([]byte, error) {
+func (j *Journal) encryptJSON(id string, value any) ([]byte, error) {
 	content, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
-	return g.Encrypter.Encrypt(rolloutEncryptionContext(id), content)
+	return j.encrypter.Encrypt(rolloutEncryptionContext(id), content)
 }
 
 // encryptDetail is like encryptJSON, but compresses the detail, because a rollout writes it with each save and its
 // members have mostly the same fingerprints. Other columns are not compressed, because release 0.2.0 reads them.
-func (g *Groups) encryptDetail(id string, detail rolloutDetail) ([]byte, error) {
-	content, err := g.previous.codec.Encode(detail)
+func (j *Journal) encryptDetail(id string, detail rolloutDetail) ([]byte, error) {
+	content, err := j.Previous.codec.Encode(detail)
 	if err != nil { // The detail exceeds the limits of the codec.
-		return g.encryptJSON(id, detail)
+		return j.encryptJSON(id, detail)
 	}
-	return g.Encrypter.Encrypt(rolloutEncryptionContext(id), content)
+	return j.encrypter.Encrypt(rolloutEncryptionContext(id), content)
 }
 
 // decryptJSON is the inverse of encryptJSON and encryptDetail.
-func (g *Groups) decryptJSON(id string, ciphertext []byte, value any) error {
-	content, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), ciphertext)
+func (j *Journal) decryptJSON(id string, ciphertext []byte, value any) error {
+	content, err := j.encrypter.Decrypt(rolloutEncryptionContext(id), ciphertext)
 	if err != nil {
 		return err
 	}
 	if rollback.IsCompressed(content) {
-		return g.previous.codec.Decode(content, value)
+		return j.Previous.codec.Decode(content, value)
 	}
 	return json.Unmarshal(content, value)
 }
 
 // findRecord returns the rollout with the given ID, or nil if there is none.
-func (g *Groups) findRecord(ctx context.Context, id string) (*journalRecord, error) {
+func (j *Journal) findRecord(ctx context.Context, id string) (*journalRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.FindRollout(ctx, id)
+	rows, err := j.FindRollout(ctx, id)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return g.decodeRecord(ctx, rows[0])
+	return j.decodeRecord(ctx, rows[0])
 }
 
 // decodeRecord decodes a row of the journal.
-func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*journalRecord, error) {
+func (j *Journal) decodeRecord(ctx context.Context, row store.Rollout) (*journalRecord, error) {
 	r := &journalRecord{row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.summary)
 	switch {
 	case err != nil:
 	case r.summary.State == nil:
-		err = g.convertLegacyRecord(ctx, r)
+		err = j.convertLegacyRecord(ctx, r)
 	case len(row.EncryptedDetail) > 0:
-		err = g.decryptJSON(row.ID, row.EncryptedDetail, &r.detail)
+		err = j.decryptJSON(row.ID, row.EncryptedDetail, &r.detail)
 		fallthrough
 	default:
 		r.state = *r.summary.State
@@ -212,7 +211,7 @@ func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*journalR
 }
 
 // saveRecord stores a modified state of a rollout that no execution runs.
-func (g *Groups) saveRecord(ctx context.Context, r *journalRecord) error {
+func (j *Journal) saveRecord(ctx context.Context, r *journalRecord) error {
 	r.summary.State = &r.state
 	r.summary.Error, r.summary.Warnings = resultMessages(r.row.Group, r.state, false)
 	content, err := json.Marshal(r.summary)
@@ -220,12 +219,21 @@ func (g *Groups) saveRecord(ctx context.Context, r *journalRecord) error {
 		return err
 	}
 	r.row.State, r.row.Plan, r.row.EncryptedOutput = string(r.state.Outcome), string(content), nil
-	r.row.SaveSequence++
-	owned, err := g.Journal.SaveRollout(ctx, r.row)
-	if err == nil && !owned {
-		return errTakenOver
-	}
+	lease := Lease{Row: r.row, journal: j}
+	err = lease.Save(ctx)
+	r.row = lease.Row
 	return err
+}
+
+// encryptCommand encrypts the value that identifies the command of a rollout.
+func (j *Journal) encryptCommand(id string, commandID []byte) ([]byte, error) {
+	return j.encrypter.Encrypt(rolloutEncryptionContext(id), commandID)
+}
+
+// hasCommand reports whether a rollout was started by the given command.
+func (j *Journal) hasCommand(row store.Rollout, commandID []byte) bool {
+	stored, err := j.encrypter.Decrypt(rolloutEncryptionContext(row.ID), row.EncryptedCommand)
+	return err == nil && bytes.Equal(stored, commandID)
 }
 
 // isUnfinished reports whether the rollout can still be resumed.
@@ -235,8 +243,8 @@ func (r *journalRecord) isUnfinished() bool {
 
 // convertLegacyRecord fills in the state of a rollout that release 0.2.0 stored as a list of waves and one result row
 // for each member.
-func (g *Groups) convertLegacyRecord(ctx context.Context, r *journalRecord) error {
-	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
+func (j *Journal) convertLegacyRecord(ctx context.Context, r *journalRecord) error {
+	parts, err := j.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {
 		return err
 	}

@@ -4,24 +4,31 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestDecryptJSON_ReadsCompressedAndPlainDetail(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		g, want := w.groups(), rolloutDetail{ClaimedObjects: map[string]string{"web": strings.Repeat("x", 1000)}}
-		compressed, err := g.encryptDetail("id", want)
-		if err != nil {
-			t.Fatal(err)
+	j := NewJournal(nil, plainEncrypter{}, "bridge", prometheus.NewRegistry())
+	want := rolloutDetail{ClaimedObjects: map[string]string{"web": strings.Repeat("x", 1000)}}
+	compressed, err := j.encryptDetail("id", want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, err := j.encryptJSON("id", want)
+	if err != nil || len(compressed) >= len(plain) {
+		t.Fatalf("the detail has %d bytes, and %d without compression (%v)", len(compressed), len(plain), err)
+	}
+	for _, stored := range [][]byte{compressed, plain} {
+		var got rolloutDetail
+		if err := j.decryptJSON("id", stored, &got); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%d bytes were read as %+v (%v)", len(stored), got, err)
 		}
-		plain, err := g.encryptJSON("id", want)
-		if err != nil || len(compressed) >= len(plain) {
-			t.Fatalf("the detail has %d bytes, and %d without compression (%v)", len(compressed), len(plain), err)
-		}
-		for _, stored := range [][]byte{compressed, plain} {
-			var got rolloutDetail
-			if err := g.decryptJSON("id", stored, &got); err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("%d bytes were read as %+v (%v)", len(stored), got, err)
-			}
-		}
-	})
+	}
 }
+
+// plainEncrypter is a fake that leaves its input unchanged.
+type plainEncrypter struct{}
+
+func (plainEncrypter) Encrypt(_ string, b []byte) ([]byte, error) { return b, nil }
+func (plainEncrypter) Decrypt(_ string, b []byte) ([]byte, error) { return b, nil }

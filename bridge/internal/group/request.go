@@ -9,14 +9,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
 // This file defines the request that every rollout starts from, and looks up the request's group.
 
 // rolloutRequest describes a rollout to run. It is built from a Clouddriver operation, a single command or a sync.
 type rolloutRequest struct {
+	*planSet
+
 	id           string
-	spec         *groupspec.Spec
 	verb, target string
 	taskID       string
 	requestedAt  time.Time
@@ -24,16 +26,8 @@ type rolloutRequest struct {
 	// resume the rollout.
 	commandID []byte
 
-	// members lists the accounts that may take part, in rollout order. plans has an entry for each member.
-	members []string
-	plans   map[string]memberPlan
-	// values holds the values that were substituted in plans. It is nil if the rollout does not substitute.
-	values *substitution.Snapshot
-	// newMemberPlan is the plan for a member that has no workloads yet, or nil (see Groups.readForNewMember).
-	newMemberPlan *plan.Plan
-	// replanEachWave and plannedWave are the values for rollout.Config.ReplanEachWave and rollout.Config.PlannedWave.
-	replanEachWave bool
-	plannedWave    int
+	// plannedWave is the value for rollout.Config.PlannedWave.
+	plannedWave int
 	// earlierStages summarizes the rollouts of the earlier stages in the same pipeline execution.
 	earlierStages pipelineState
 
@@ -50,6 +44,25 @@ type rolloutRequest struct {
 	onProgress func(line string)
 }
 
+// planSet holds the plans of a change for all members of a group.
+type planSet struct {
+	spec *groupspec.Spec
+	// members lists the accounts that may take part, in rollout order. plans has an entry for each member.
+	members []string
+	plans   map[string]memberPlan
+	// values holds the values that were substituted in plans. It is nil if the rollout does not substitute.
+	values *substitution.Snapshot
+	// newMemberPlan is the plan for a member that has no workloads yet, or nil (see package query).
+	newMemberPlan *plan.Plan
+	// replanEachWave is true if the plans depend on live objects, so that each wave needs new plans.
+	replanEachWave bool
+}
+
+// newPlanSet returns a set without plans.
+func newPlanSet(spec *groupspec.Spec, members []string) *planSet {
+	return &planSet{spec: spec, members: members, plans: map[string]memberPlan{}}
+}
+
 // memberPlan is a member's plan, or the reason why it has none.
 type memberPlan struct {
 	*plan.Plan
@@ -62,36 +75,29 @@ func (p memberPlan) planningFailed() bool { return p.Plan == nil }
 
 // resolveGroup returns the spec and the members of the named group. The spec is nil if there is no such group or the
 // group is hidden from Clouddriver.
-func (g *Groups) resolveGroup(name string) (r *groupspec.Spec, members []string, err error) {
-	if r = g.findSpec(name); r == nil {
+func (d *Directory) resolveGroup(name string) (r *groupspec.Spec, members []string, err error) {
+	if r = d.findSpec(name); r == nil {
 		return nil, nil, nil
 	}
-	all, complete := g.Accounts.List()
+	all, complete := d.Accounts.List()
 	if !complete {
 		// Fail instead of returning a partial member list, which would be mistaken for the whole group.
-		return nil, nil, &notStartedError{
-			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
+		return nil, nil, call.NotStarted(fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name))
 	}
-	if _, problem := g.visibleAccount(r, all); problem != "" {
+	if _, problem := d.visibleAccount(r, all); problem != "" {
 		return nil, nil, nil
 	}
 	return r, accountNames(membersOf(r, all)), nil
 }
 
-// notStartedError signals to Clouddriver that it may retry the command, usually because nothing was changed.
-type notStartedError struct{ error }
-
-func (*notStartedError) NotStarted() bool { return true }
-
 // setSharedPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
-func (r *rolloutRequest) setSharedPlan(p *plan.Plan, members []string, existing *journalRecord) {
-	r.members = withoutExcluded(members, r.earlierStages.excludedMembers)
-	for _, name := range r.members {
-		r.plans[name] = memberPlan{Plan: p}
+func (s *planSet) setSharedPlan(p *plan.Plan, existing *journalRecord) {
+	for _, name := range s.members {
+		s.plans[name] = memberPlan{Plan: p}
 	}
 	if existing != nil {
 		for _, m := range existing.state.Members {
-			r.plans[m.Name] = memberPlan{Plan: p}
+			s.plans[m.Name] = memberPlan{Plan: p}
 		}
 	}
 }

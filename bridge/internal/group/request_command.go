@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -25,32 +24,12 @@ import (
 
 // This file builds a rolloutRequest from a single kubectl command.
 
-// Run implements call.Runner. For a group, it rolls out a mutation to the members or merges a read from the members.
-// For any other account, it calls the wrapped Runner.
-func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
-	output io.Writer) (*linkv1.Outcome, error) {
-	r, members, err := g.resolveGroup(account)
-	switch {
-	case err != nil:
-		return nil, err
-	case r == nil:
-		return g.Runner.Run(ctx, account, op, mutation, output)
-	case mutation:
-		return g.runCommand(call.WithGroup(ctx, r.Name), r, members, op, output)
-	}
-	if err := authorizeRead(ctx, g.Accounts, actionRead, op, members...); err != nil {
-		return groupFailure(r, err), nil
-	}
-	return g.readMerged(call.WithGroup(ctx, r.Name), r, members, op, output), nil
-}
-
-// runCommand rolls out a single command to a group. If ctx has a resume token, it resumes that command's rollout
+// runCommand rolls out a single command to a group. With a resume token, it resumes that command's rollout
 // instead.
-func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
-	output io.Writer) (*linkv1.Outcome, error) {
-	resumption := call.ResumptionOf(ctx)
+func (d *Deployer) runCommand(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	resumption call.Resumption, output io.Writer) (*linkv1.Outcome, error) {
 	req := rolloutRequest{
-		id: rand.Text(), spec: r, requestedAt: time.Now(), commandID: commandHash(op), plans: map[string]memberPlan{},
+		id: rand.Text(), planSet: newPlanSet(r, nil), requestedAt: time.Now(), commandID: commandHash(op),
 		// Skip the last wave's health check for Clouddriver. Orca checks that wave itself, with a longer timeout than
 		// Clouddriver allows for a command.
 		resumable: resumption.SendToken != nil, skipLastWaveHealthCheck: resumption.SendToken != nil,
@@ -59,12 +38,12 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	var existing *journalRecord
 	var err error
 	if resumption.Token != "" {
-		if existing, err = g.findRolloutToResume(ctx, req, resumption.Token); err != nil {
+		if existing, err = d.findRolloutToResume(ctx, req, resumption.Token); err != nil {
 			return failedOutcome(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
 		}
 		req.id = resumption.Token
 	}
-	if err := authorizeRollout(ctx, g.Accounts, members, existing); err != nil {
+	if err := d.authorizeRollout(ctx, members, existing); err != nil {
 		return groupFailure(r, err), nil
 	}
 	if resumption.SendToken != nil {
@@ -75,40 +54,41 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		return failedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
 	if op.GetRolloutUndo() == nil && (existing == nil || existing.isUnfinished()) {
-		switch req.earlierStages, err = g.loadPipelineState(ctx, r.Name, req.id); {
+		switch req.earlierStages, err = d.Journal.loadPipelineState(ctx, r.Name, req.id); {
 		case err != nil && existing == nil:
-			return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
+			return nil, call.NotStarted(fmt.Errorf("group %s: %w; nothing was changed", r.Name, err))
 		case err != nil:
 			return nil, fmt.Errorf("group %s: the command was interrupted: %w", r.Name, err)
 		}
 	}
-	req.setSharedPlan(p, members, existing)
+	req.members = withoutExcluded(members, req.earlierStages.excludedMembers)
+	req.setSharedPlan(p, existing)
 	// An old plugin reads the source capacity and a Service's selector from one member, which may have its own values.
 	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, copiesLiveFields) {
 		err = errors.New("with substitution, traffic management and use-source-capacity need a newer plugin; " +
 			"upgrade the plugin")
 	} else {
-		err = g.substitute(ctx, &req, existing)
+		err = req.substitute(ctx, d.Directory, existing)
 	}
 	if err != nil {
 		return failedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
-	warnings := g.substitutionWarnings(&req)
-	e := g.newExecution(ctx, req)
+	warnings := req.substitutionWarnings()
+	e := d.newCoordinator(ctx, req)
 	res, err := e.run(ctx, existing)
 	changed := slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed })
 	switch {
-	case err != nil && existing == nil && !e.inJournal:
-		return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
+	case err != nil && existing == nil && !e.saver.inJournal:
+		return nil, call.NotStarted(fmt.Errorf("group %s: %w; nothing was changed", r.Name, err))
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
 	case res.errorMessage != "" && !changed && (e.anyMemberDisconnected.Load() || e.saveFailed):
-		return nil, &notStartedError{errors.New(res.errorMessage)}
+		return nil, call.NotStarted(errors.New(res.errorMessage))
 	case res.errorMessage != "" && changed && op.GetDelete().GetIgnoreNotFound():
-		// Return a notStartedError, because only that error fails the stage. This command may be the delete that
+		// Return call.NotStarted, because only that error fails the stage. This command may be the delete that
 		// precedes the recreation of a Job. Clouddriver ignores an ordinary failure of such a delete, and the following
 		// apply would succeed without running the Job again. The delete is safe to retry.
-		return nil, &notStartedError{errors.New(res.errorMessage)}
+		return nil, call.NotStarted(errors.New(res.errorMessage))
 	case res.errorMessage != "":
 		outcome := failedOutcome(res.errorMessage)
 		outcome.Warnings = warnings
@@ -130,19 +110,16 @@ func copiesLiveFields(step plan.Step) bool {
 
 // findRolloutToResume returns the rollout with the given ID if it belongs to the same group and command. It retries
 // database errors until ctx is done, because the database may have restarted together with the bridge.
-func (g *Groups) findRolloutToResume(ctx context.Context, req rolloutRequest, id string) (*journalRecord, error) {
+func (d *Deployer) findRolloutToResume(ctx context.Context, req rolloutRequest, id string) (*journalRecord, error) {
 	for {
-		r, err := g.findRecord(ctx, id)
+		r, err := d.Journal.findRecord(ctx, id)
 		switch {
 		case err != nil && backoff.Sleep(ctx, retryInterval) == nil:
 			continue
 		case err != nil:
 			return nil, err
-		case r != nil && r.row.Group == req.spec.Name:
-			stored, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), r.row.EncryptedCommand)
-			if err == nil && bytes.Equal(stored, req.commandID) {
-				return r, nil
-			}
+		case r != nil && r.row.Group == req.spec.Name && d.Journal.hasCommand(r.row, req.commandID):
+			return r, nil
 		}
 		return nil, errNotInJournal
 	}

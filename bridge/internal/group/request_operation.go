@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -42,11 +41,10 @@ func verbOf(operation string) string {
 	return strings.ToLower(strings.Join(words, " "))
 }
 
-// Rollout implements plugin.GroupRunner. It returns an error only for a temporary failure, which the plugin retries. A
-// permanent failure is sent as the result.
-func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
+// Rollout runs an operation from the plugin. It returns an error only for a temporary failure, which the plugin
+// retries. A permanent failure is sent as the result.
+func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	send func(*clouddriverv1.RolloutResponse)) error {
-	ctx = call.WithGroup(ctx, m.GetAccount())
 	fail := func(format string, args ...any) error {
 		message := "group " + m.GetAccount() + ": " + fmt.Sprintf(format, args...)
 		send(resultFrame(&clouddriverv1.RolloutResponse_Result{Error: message}))
@@ -55,21 +53,21 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	req := rolloutRequest{
 		id: m.GetId(), verb: verbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
 		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
-		plannedWave: int(m.GetPlannedWave()), plans: map[string]memberPlan{}, resumable: true,
+		plannedWave: int(m.GetPlannedWave()), resumable: true,
 		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
 		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
 	}
-	if !g.Accounts.IsComplete() {
+	if !d.Directory.IsComplete() {
 		// Make the plugin retry until the accounts are loaded. The bridge loads groups before accounts, so a missing
 		// group is certainly deleted only after that point.
 		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}
-	spec, members, err := g.resolveGroup(m.GetAccount())
+	spec, members, err := d.Directory.resolveGroup(m.GetAccount())
 	if err != nil {
 		return err
 	}
-	existing, err := g.findRecord(ctx, req.id)
-	switch req.spec = spec; {
+	existing, err := d.Journal.findRecord(ctx, req.id)
+	switch req.planSet = newPlanSet(spec, nil); {
 	case err != nil:
 		return err
 	case spec == nil:
@@ -77,20 +75,20 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	case existing == nil && m.GetRecorded():
 		return fail("the operation was interrupted: %s", errNotInJournal)
 	}
-	if err := authorizeRollout(ctx, g.Accounts, members, existing); errors.Is(err, errRolesUnknown) {
+	if err := d.authorizeRollout(ctx, members, existing); errors.Is(err, errRolesUnknown) {
 		return err
 	} else if err != nil {
 		return fail("%s; nothing was changed", err)
 	}
 	if req.verb != undoVerb { // An undo excludes no members, because it must also roll back the members that failed.
-		if req.earlierStages, err = g.loadPipelineState(ctx, spec.Name, req.id); err != nil {
+		if req.earlierStages, err = d.Journal.loadPipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
 	}
 	if err := req.setPlans(ctx, m, members, existing); err != nil {
 		return fail("%s; nothing was changed", err)
 	}
-	if err := g.substitute(ctx, &req, existing); err != nil {
+	if err := req.substitute(ctx, d.Directory, existing); err != nil {
 		return fail("%s; nothing was changed", err)
 	}
 	unplanned := slices.DeleteFunc(slices.Clone(req.members), func(name string) bool {
@@ -102,19 +100,19 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		res.replanRequest.Members = append(unplanned, spec.Name) // The group's name stands for a new member.
 	}
 	if existing != nil || len(unplanned) == 0 {
-		if res, err = g.newExecution(ctx, req).run(ctx, existing); err != nil {
+		if res, err = d.newCoordinator(ctx, req).run(ctx, existing); err != nil {
 			return err
 		}
 	}
-	res.warnings = slices.Concat(g.substitutionWarnings(&req), req.annotationWarnings(), res.warnings)
+	res.warnings = slices.Concat(req.substitutionWarnings(), req.annotationWarnings(), res.warnings)
 	req.respond(res, send)
 	return nil
 }
 
 // annotationWarnings returns the warnings about the annotations in one plan. All plans have the stage's manifests.
-func (r *rolloutRequest) annotationWarnings() []string {
-	for _, member := range r.members {
-		if p := r.plans[member].Plan; p != nil && len(p.Steps) > 0 {
+func (s *planSet) annotationWarnings() []string {
+	for _, member := range s.members {
+		if p := s.plans[member].Plan; p != nil && len(p.Steps) > 0 {
 			var manifests []plan.Object
 			for _, step := range p.Steps {
 				manifests = append(manifests, step.Manifest)
@@ -170,7 +168,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 		}
 		switch p.GetMember() {
 		case "":
-			r.setSharedPlan(parsed[key], members, existing)
+			r.setSharedPlan(parsed[key], existing)
 		case r.spec.Name:
 			r.newMemberPlan = parsed[key]
 		default:

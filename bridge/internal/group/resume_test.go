@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
@@ -215,7 +216,8 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.kubectl("*", applyCommand(workload("Job", "a", "1")))
 			c.prepare(w)
-			outcome, err := w.groups().Run(t.Context(), "shops", c.command.op(), true, io.Discard)
+			outcome, err := w.groups().Run(t.Context(), "shops", c.command.op(), call.Options{IsMutation: true},
+				io.Discard)
 			a := memberResult{outcome: outcome, err: err}
 			if a.ok() || kubectl.IsRetryable(true, outcome, a.isDisconnected()) != c.killed {
 				t.Errorf("got %v, %v; want a failure with killed = %t", outcome, err, c.killed)

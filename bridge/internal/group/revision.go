@@ -20,20 +20,36 @@ const maxRevisionRollouts = 5
 // podTemplate identifies the pod template of a workload. It can differ between members that have different values.
 type podTemplate struct{ workloadKey, hash string }
 
+// revisionFinder collects the new revisions during the preflight.
+type revisionFinder struct {
+	*execution
+
+	// unprovenMembers has, for the key of each workload, the members in which its last rollout did not succeed.
+	unprovenMembers map[string]map[string]bool
+	// runningTemplates has each member's pod templates that have pods after the change, and newTemplates has those
+	// that are new in any member. execution.mu guards both.
+	runningTemplates map[string][]podTemplate
+	newTemplates     map[podTemplate]bool
+}
+
+func newRevisionFinder(e *execution) *revisionFinder {
+	return &revisionFinder{execution: e, unprovenMembers: map[string]map[string]bool{},
+		runningTemplates: map[string][]podTemplate{}, newTemplates: map[podTemplate]bool{}}
+}
+
 // findUnprovenWorkloads marks the deployed workloads whose last rollout did not succeed. When a failed stage is run
 // again, the members already have its pod template, and a container may be between two crashes.
-func (e *execution) findUnprovenWorkloads(ctx context.Context) {
+func (f *revisionFinder) findUnprovenWorkloads(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	e.unprovenMembers = map[string]map[string]bool{}
-	for _, member := range e.members {
-		if e.plans[member].planningFailed() {
+	for _, member := range f.members {
+		if f.plans[member].planningFailed() {
 			continue
 		}
-		for _, step := range e.plans[member].Steps {
+		for _, step := range f.plans[member].Steps {
 			key := step.Ref.Key()
-			if e.unprovenMembers[key] == nil && step.Op.GetScale() == nil && e.needsSoak(member, step) {
-				e.unprovenMembers[key] = e.findUnprovenMembers(ctx, key)
+			if f.unprovenMembers[key] == nil && step.Op.GetScale() == nil && f.needsSoak(member, step) {
+				f.unprovenMembers[key] = f.findUnprovenMembers(ctx, key)
 			}
 		}
 	}
@@ -41,8 +57,8 @@ func (e *execution) findUnprovenWorkloads(ctx context.Context) {
 
 // findUnprovenMembers returns the set of members in which the last rollout of a workload did not succeed. If that
 // rollout is unknown, the set has all members.
-func (e *execution) findUnprovenMembers(ctx context.Context, key string) map[string]bool {
-	rows, err := e.groups.Journal.RolloutsOfObject(ctx, e.spec.Name, key, maxRevisionRollouts)
+func (f *revisionFinder) findUnprovenMembers(ctx context.Context, key string) map[string]bool {
+	rows, err := f.Journal.RolloutsOfObject(ctx, f.spec.Name, key, maxRevisionRollouts)
 	// A rejected rollout has changed nothing, and a scale can succeed between two crashes.
 	i := slices.IndexFunc(rows, func(row store.Rollout) bool {
 		return row.State != string(rollout.Rejected) &&
@@ -52,14 +68,14 @@ func (e *execution) findUnprovenMembers(ctx context.Context, key string) map[str
 	if err == nil && (i < 0 && len(rows) < maxRevisionRollouts || i >= 0 && rows[i].State == string(rollout.Complete)) {
 		return unproven
 	}
-	for _, member := range e.members {
+	for _, member := range f.members {
 		unproven[member] = true
 	}
 	if i < 0 || rows[i].Verb == store.RollbackVerb {
 		return unproven
 	}
-	if last, err := e.groups.decodeRecord(ctx, rows[i]); err == nil {
-		for _, member := range last.provenMembers(key) {
+	if last, err := f.Journal.decodeRecord(ctx, rows[i]); err == nil {
+		for _, member := range provenMembers(last, key) {
 			delete(unproven, member)
 		}
 	}
@@ -68,7 +84,7 @@ func (e *execution) findUnprovenMembers(ctx context.Context, key string) map[str
 
 // provenMembers returns the members whose workload is not in doubt after a rollout that did not succeed everywhere. If
 // the rollout stopped, these members kept a pod template with which an unchanged member passed its wave.
-func (r *journalRecord) provenMembers(key string) (proven []string) {
+func provenMembers(r *journalRecord, key string) (proven []string) {
 	unchangedByHash, passedHashes := map[string][]string{}, map[string]bool{}
 	for _, m := range r.state.Members {
 		t, _ := r.detail.Members[m.Name].findObject(key)
@@ -90,44 +106,41 @@ func (r *journalRecord) provenMembers(key string) (proven []string) {
 }
 
 // recordNewRevisions adds the new revisions that a member's dry run has shown to the rollout.
-func (e *execution) recordNewRevisions(member string, detail *memberDetail, changes *memberDiff) {
-	if e.verb == enableVerb || e.verb == disableVerb { // These change only the traffic labels of a template.
+func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) {
+	if f.verb == enableVerb || f.verb == disableVerb { // These change only the traffic labels of a template.
 		return
 	}
-	for _, step := range e.plans[member].Steps {
+	for _, step := range f.plans[member].Steps {
 		o := changes.objects[step.Ref.Key()]
 		if o == nil { // An earlier attempt has applied the step.
 			o = &objectDiff{}
 		}
-		if step.Op.GetScale() != nil && !isScaledToZero(o.live) || !e.needsSoak(member, step) ||
-			!e.runsPods(member, step, o) {
+		if step.Op.GetScale() != nil && !isScaledToZero(o.live) || !f.needsSoak(member, step) ||
+			!f.runsPods(member, step, o) {
 			continue
 		}
 		template := podTemplate{workloadKey: step.Ref.Key(), hash: o.podTemplateHash()}
-		detail.runningTemplates = append(detail.runningTemplates, template)
-		if e.unprovenMembers[step.Ref.Key()][member] || startsRevision(step, o) {
-			e.addNewTemplate(template)
-		}
+		f.addTemplate(member, template, f.unprovenMembers[step.Ref.Key()][member] || startsRevision(step, o))
 	}
 }
 
-func (e *execution) addNewTemplate(t podTemplate) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.newTemplates == nil {
-		e.newTemplates = map[podTemplate]bool{}
+func (f *revisionFinder) addTemplate(member string, t podTemplate, isNew bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.runningTemplates[member] = append(f.runningTemplates[member], t); !isNew {
+		return
 	}
-	if e.detail.NewRevisions == nil {
-		e.detail.NewRevisions = map[string]bool{}
+	if f.detail.NewRevisions == nil {
+		f.detail.NewRevisions = map[string]bool{}
 	}
-	e.newTemplates[t], e.detail.NewRevisions[t.workloadKey] = true, true
+	f.newTemplates[t], f.detail.NewRevisions[t.workloadKey] = true, true
 }
 
-// isNewTemplate reports whether a pod template is new in any member. Only a member that runs one can be the canary.
-func (e *execution) isNewTemplate(t podTemplate) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.newTemplates[t]
+// runsNewRevision reports whether a member runs a pod template that is new anywhere, so that it can be the canary.
+func (f *revisionFinder) runsNewRevision(member string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.runningTemplates[member], func(t podTemplate) bool { return f.newTemplates[t] })
 }
 
 // podTemplateHash returns the hash of the predicted pod template, or else of the live one. It is empty unless the
@@ -140,11 +153,11 @@ func (o *objectDiff) podTemplateHash() string {
 }
 
 // runsPods reports whether the object of a step may have pods afterward, and the rollout checks its health.
-func (e *execution) runsPods(member string, step plan.Step, o *objectDiff) bool {
+func (f *revisionFinder) runsPods(member string, step plan.Step, o *objectDiff) bool {
 	for _, object := range []plan.Object{o.expected, step.Manifest, o.live} {
 		if object != nil {
 			return !isScaledToZero(object) && (step.Ref.IsWorkload() ||
-				hasPodTemplate(object) && e.groups.HealthPolicy.For(member).ShouldWaitFor(object))
+				hasPodTemplate(object) && f.HealthPolicy.For(member).ShouldWaitFor(object))
 		}
 	}
 	return true
@@ -177,10 +190,4 @@ func hasPodTemplate(o plan.Object) bool {
 func isScaledToZero(o plan.Object) bool {
 	spec := o.NestedObject("spec")
 	return spec["replicas"] != nil && spec.IntField("replicas") == 0
-}
-
-func (e *execution) isNewRevision(key string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.detail.NewRevisions[key]
 }

@@ -6,10 +6,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -17,19 +22,51 @@ import (
 // This file starts rollbacks, on request or when a rollout stops. A rollback has its own row in the journal, so that it
 // is ordered, stopped and taken over like a rollout.
 
-const (
-	// maxRollbackCandidates limits the rollouts that are searched for the newest one that changed something.
-	maxRollbackCandidates = 100
-	// rollbackRetryTimeout is how long the caller of a rollback waits for an unavailable database.
-	rollbackRetryTimeout = time.Minute
-)
+// maxRollbackCandidates limits the rollouts that are searched for the newest one that changed something.
+const maxRollbackCandidates = 100
 
-var (
-	// ErrNoRollout means that a group has no rollout that matches a request.
-	ErrNoRollout = errors.New("no rollout")
-	// ErrCannotRollBack means that a rollback was rejected before it changed anything.
-	ErrCannotRollBack = errors.New("nothing was changed")
-)
+// rollbackRetryTimeout is how long the caller of a rollback waits for an unavailable database.
+const rollbackRetryTimeout = time.Minute
+
+// ErrNoRollout means that a group has no rollout that matches a request.
+var ErrNoRollout = errors.New("no rollout")
+
+// ErrCannotRollBack means that a rollback was rejected before it changed anything.
+var ErrCannotRollBack = errors.New("nothing was changed")
+
+// restorerOptions configures a Restorer.
+type restorerOptions struct {
+	Directory    *Directory
+	Guard        *Guard
+	Pool         *Pool
+	Journal      *Journal
+	DesiredState *DesiredState
+	Supervisor   *Supervisor
+	Statuses     *StatusReader
+	HealthPolicy readiness.PolicyFunc
+	Log          *slog.Logger
+}
+
+// Restorer runs the rollbacks of all groups.
+type Restorer struct {
+	restorerOptions
+
+	jobs               *jobRunner
+	rollbacksByOutcome *prometheus.CounterVec
+}
+
+// NewRestorer returns a Restorer. Call RunRollbacks to run the rollbacks that no caller waits for.
+func NewRestorer(opts restorerOptions, metrics prometheus.Registerer) *Restorer {
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: "fairlead", Subsystem: "bridge", Name: "group_rollbacks_total",
+		Help: "Finished rollbacks, by outcome: complete, or incomplete (a resource was not restored).",
+	}, []string{"outcome"})
+	for _, outcome := range []rollback.State{rollback.Complete, rollback.Incomplete} {
+		counter.WithLabelValues(string(outcome)) // Initialize to 0, so that the first increase is visible.
+	}
+	metrics.MustRegister(counter)
+	return &Restorer{restorerOptions: opts, jobs: newJobRunner(), rollbacksByOutcome: counter}
+}
 
 // RollbackOptions selects a rollout and how it is rolled back.
 type RollbackOptions struct {
@@ -49,8 +86,8 @@ type rollbackRequest struct {
 
 	// isManual is true if a user requested the rollback. Only a manual rollback starts an ended rollback again.
 	isManual bool
-	// onProgress and onRecorded may be nil. onRecorded is called whenever the rollback is found running in the journal.
-	onProgress func(line string)
+	progress Progress
+	// onRecorded is called whenever the rollback is found running in the journal. It may be nil.
 	onRecorded func()
 }
 
@@ -67,35 +104,36 @@ func RollbackCommand(group, rolloutID string) string {
 
 // RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
 // first, any bridge resumes the rollback.
-func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOptions) (RolloutStatus, error) {
-	if !g.Accounts.IsComplete() {
+func (rs *Restorer) RollBack(ctx context.Context, canView Visibility, group string,
+	opts RollbackOptions) (RolloutStatus, error) {
+	if !rs.Directory.IsComplete() {
 		return RolloutStatus{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
 	}
-	if g.findSpec(group) == nil {
+	if rs.Directory.findSpec(group) == nil {
 		return RolloutStatus{}, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
-	target, err := g.findRollbackTarget(ctx, group, opts.RolloutID)
+	target, err := rs.findRollbackTarget(ctx, canView, group, opts.RolloutID)
 	if err != nil {
 		return RolloutStatus{}, err
 	}
 	opts.RolloutID = target.row.ID
-	switch freeze := g.DescribeFreeze(group); {
+	switch freeze := rs.Guard.DescribeFreeze(group); {
 	case freeze != "":
-		return RolloutStatus{}, target.rejectRollback("the group is " + freeze)
+		return RolloutStatus{}, rejectRollback(target, "the group is "+freeze)
 	case target.isRunning():
-		return RolloutStatus{}, target.rejectRollback(fmt.Sprintf(
+		return RolloutStatus{}, rejectRollback(target, fmt.Sprintf(
 			`it is still running; stop it first with "fairlead group abort %s"`, shell.Quote(group)))
 	case len(target.changedMembers()) == 0:
-		return RolloutStatus{}, target.rejectRollback("it did not change any cluster")
+		return RolloutStatus{}, rejectRollback(target, "it did not change any cluster")
 	}
 	if opts.NoWait && !opts.DryRun {
-		return g.startRollback(ctx, target, opts)
+		return rs.startRollback(ctx, target, opts)
 	}
-	earlier, err := g.findRecord(ctx, rollbackID(target.row.ID))
+	earlier, err := rs.Journal.findRecord(ctx, rollbackID(target.row.ID))
 	if err != nil {
 		return RolloutStatus{}, err
 	}
-	report, err := g.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
+	report, err := rs.awaitRollback(ctx, rollbackRequest{RollbackOptions: opts, isManual: true})
 	if err != nil {
 		return RolloutStatus{}, err
 	}
@@ -103,13 +141,13 @@ func (g *Groups) RollBack(ctx context.Context, group string, opts RollbackOption
 		report.MarkEarlierResults(earlier.summary.Rollback)
 	}
 	target.rollback = report
-	return target.status(), nil
+	return statusOf(target), nil
 }
 
 // rollBackIfStopped runs or awaits the automatic rollback of a rollout that has ended, and adds the result to the
 // rollout's error. It returns an error only if the caller has disconnected and will resume the rollout.
-func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) (executionResult, error) {
-	if res.state.Outcome != rollout.Stopped || !e.rollsBackAutomatically() ||
+func (c *coordinator) rollBackIfStopped(ctx context.Context, res executionResult) (executionResult, error) {
+	if res.state.Outcome != rollout.Stopped || !c.rollsBackAutomatically() ||
 		!slices.ContainsFunc(res.state.Members, func(m rollout.Member) bool { return m.Changed }) {
 		return res, nil
 	}
@@ -118,23 +156,22 @@ func (e *execution) rollBackIfStopped(ctx context.Context, res executionResult) 
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-deadlineMargin))
 		defer cancel()
 	}
-	report, err := e.groups.awaitRollback(ctx, rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: e.id},
-		onProgress: func(line string) { e.reportProgressLine("group " + e.spec.Name + ": " + line) }})
-	switch group := shell.Quote(e.spec.Name); {
-	case errors.Is(ctx.Err(), context.Canceled) && e.resumable:
+	report, err := c.Restorer.rollBackAutomatically(ctx, c.id, Progress{Group: c.spec.Name, Send: c.onProgress})
+	switch group := shell.Quote(c.spec.Name); {
+	case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
 		return executionResult{}, ctx.Err()
 	case err != nil:
 		res.errorMessage += fmt.Sprintf("\nthe rollback has not finished (%s); a bridge will resume it; "+
-			`see "fairlead group status %s --rollout %s"`, err, group, e.id)
+			`see "fairlead group status %s --rollout %s"`, err, group, c.id)
 	case !report.HasUndoneRollout():
-		res.errorMessage += "\n" + report.Message() + "\n" + report.NextStep(RollbackCommand(e.spec.Name, e.id))
+		res.errorMessage += "\n" + report.Message() + "\n" + report.NextStep(RollbackCommand(c.spec.Name, c.id))
 	default:
 		res.errorMessage += "\n" + report.Message()
 	}
-	if e.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
+	if c.skipLastWaveHealthCheck { // Only a plugin that sends single commands sets this field.
 		res.errorMessage += fmt.Sprintf("\nearlier commands of this stage were not rolled back, such as the "+
 			`delete of a recreated resource; see "fairlead group show %s", and upgrade the plugin to roll back `+
-			"whole stages", shell.Quote(e.spec.Name))
+			"whole stages", shell.Quote(c.spec.Name))
 	}
 	return res, nil
 }

@@ -21,7 +21,7 @@ func TestRollBack_IsIncompleteIfAdoptedPodsWereReplaced(t *testing.T) {
 
 			w.addObject("ReplicaSet", "web-h", webKey)
 			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would be incomplete: 2 of 3")
-			status, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{})
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{})
 			must.NoError(t, err)
 			expectText(t, status.Rollback.Message(), "rollback incomplete: 2 of 3",
 				"it may still run the rollout's version")

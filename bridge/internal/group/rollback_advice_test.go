@@ -21,9 +21,9 @@ func TestRollBack_AdvisesDeployForMissingState(t *testing.T) {
 			}
 			expectText(t, w.rollBack(t, RollbackOptions{}), advice, "--allow-partial")
 
-			status, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{AllowPartial: true})
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{AllowPartial: true})
 			must.NoError(t, err)
-			drift, err := w.groups().Drift(t.Context(), "shops", nil)
+			drift, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)
 			nextStep := status.Rollback.NextStep(RollbackCommand("shops", second.id))
 			for _, got := range []string{nextStep, w.rollBack(t, RollbackOptions{})} {

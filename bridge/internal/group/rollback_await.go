@@ -13,12 +13,18 @@ import (
 
 // This file waits for the result of a rollback, and runs the rollback if it has no owner.
 
+// rollBackAutomatically returns the result of the automatic rollback of a rollout that has stopped.
+func (rs *Restorer) rollBackAutomatically(ctx context.Context, rolloutID string,
+	progress Progress) (*rollback.Report, error) {
+	return rs.awaitRollback(ctx,
+		rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: rolloutID}, progress: progress})
+}
+
 // awaitRollback returns the result of a rollout's rollback. It starts the rollback, takes it over if its owner has
 // stopped, or waits for its owner.
-func (g *Groups) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
-	progress := &rollbackProgress{onProgress: req.onProgress}
+func (rs *Restorer) awaitRollback(ctx context.Context, req rollbackRequest) (*rollback.Report, error) {
 	for lastSuccess := time.Now(); ; {
-		report, err := g.advanceRollback(ctx, &req, progress)
+		report, err := rs.advanceRollback(ctx, &req)
 		switch {
 		case report != nil && err == nil:
 			return report, nil
@@ -34,9 +40,8 @@ func (g *Groups) awaitRollback(ctx context.Context, req rollbackRequest) (*rollb
 }
 
 // advanceRollback runs a rollback to its end. It returns no report if another owner is running the rollback.
-func (g *Groups) advanceRollback(ctx context.Context, req *rollbackRequest,
-	progress *rollbackProgress) (*rollback.Report, error) {
-	existing, err := g.findRecord(ctx, rollbackID(req.RolloutID))
+func (rs *Restorer) advanceRollback(ctx context.Context, req *rollbackRequest) (*rollback.Report, error) {
+	existing, err := rs.Journal.findRecord(ctx, rollbackID(req.RolloutID))
 	switch {
 	case err != nil:
 		return nil, err
@@ -53,10 +58,10 @@ func (g *Groups) advanceRollback(ctx context.Context, req *rollbackRequest,
 	case existing.row.State != stateInterrupted && existing.row.HeartbeatAge < abandonedRollbackTimeout:
 		req.isManual = false // Return the result of the running rollback instead of starting it again.
 		req.reportRecorded()
-		progress.report(existing.summary.Rollback.Summary())
+		req.reportProgress(existing.summary.Rollback.Summary())
 		return nil, nil
 	}
-	target, err := g.findRecord(ctx, req.RolloutID)
+	target, err := rs.Journal.findRecord(ctx, req.RolloutID)
 	switch {
 	case err != nil:
 		return nil, err
@@ -65,29 +70,20 @@ func (g *Groups) advanceRollback(ctx context.Context, req *rollbackRequest,
 	case target.isRunning():
 		return nil, errors.New("the end of the rollout is not recorded in the database")
 	}
-	run := g.newRollbackRun(ctx, *req, target, existing)
-	ctx = withRollbackCapacity(call.WithGroup(call.WithCaller(ctx, run.detail.Caller), target.row.Group))
+	run := rs.newRollbackRun(ctx, req, target, existing)
+	ctx = call.WithCaller(ctx, run.detail.Caller)
 	if err := run.loadPreviousStates(ctx); err != nil {
 		return nil, err
 	}
 	if target.isUnfinished() && !req.DryRun {
 		// Start over after ending the rollout, because its owner may have changed more members just before it stopped.
-		return nil, g.endAbandonedRollout(ctx, target)
+		return nil, rs.Supervisor.endAbandonedRollout(ctx, target)
 	}
-	return run.execute(ctx, progress)
+	return run.execute(ctx)
 }
 
-// rollbackProgress limits the progress lines of a rollback, like actionDriver.reportProgress.
-type rollbackProgress struct {
-	onProgress func(line string)
-	lastLine   string
-	lastAt     time.Time
-}
-
-func (p *rollbackProgress) report(line string) {
-	since := time.Since(p.lastAt)
-	if p.onProgress != nil && (line != p.lastLine && since >= minProgressInterval || since >= maxProgressInterval) {
-		p.lastLine, p.lastAt = line, time.Now()
-		p.onProgress(line)
+func (r *rollbackRequest) reportProgress(line string) {
+	if r.progress.IsDue() {
+		r.progress.Report(line)
 	}
 }

@@ -15,18 +15,6 @@ import (
 // rollbackStartTimeout limits how long a caller waits until its rollback is in the journal.
 const rollbackStartTimeout = 45 * time.Second
 
-var errTooManyRollbacks = fmt.Errorf("the bridge is already running %d rollbacks; try again later; %w",
-	maxBackgroundRollbacks, ErrCannotRollBack)
-
-// rollbackJob is a rollback that RunRollbacks runs on behalf of a user.
-type rollbackJob struct {
-	rollbackRequest
-
-	caller call.Caller
-	// result receives one value, and has room for it.
-	result chan error
-}
-
 func (r *rollbackRequest) reportRecorded() {
 	if r.onRecorded != nil {
 		r.onRecorded()
@@ -34,31 +22,38 @@ func (r *rollbackRequest) reportRecorded() {
 }
 
 // startRollback returns when the rollback of target is in the journal, has ended or was rejected.
-func (g *Groups) startRollback(ctx context.Context, target *journalRecord,
+func (rs *Restorer) startRollback(ctx context.Context, target *journalRecord,
 	opts RollbackOptions) (RolloutStatus, error) {
 	// The rollback continues if the caller disconnects, so the audit log must not record that as a failure.
 	ctx = context.WithoutCancel(ctx)
 	waitCtx, cancel := context.WithTimeout(ctx, rollbackStartTimeout)
 	defer cancel()
-	recorded := make(chan struct{})
-	job := rollbackJob{caller: call.CallerOf(ctx), result: make(chan error, 1), rollbackRequest: rollbackRequest{
-		RollbackOptions: opts, isManual: true, onRecorded: sync.OnceFunc(func() { close(recorded) }),
-	}}
-	select {
-	case g.rollbackJobs <- job:
-	case <-waitCtx.Done():
-		return RolloutStatus{}, fmt.Errorf("the rollback was not started: %w", waitCtx.Err())
+	recorded, result, caller := make(chan struct{}), make(chan error, 1), call.CallerOf(ctx)
+	req := rollbackRequest{RollbackOptions: opts, isManual: true, onRecorded: sync.OnceFunc(func() { close(recorded) })}
+	err := rs.jobs.Submit(waitCtx, func(ctx context.Context) {
+		_, err := rs.awaitRollback(call.WithCaller(ctx, caller), req)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrCannotRollBack) {
+			rs.Log.Warn("cannot run a rollback", "rollout", opts.RolloutID, "error", err.Error())
+		}
+		result <- err
+	})
+	switch {
+	case errors.Is(err, errTooManyJobs):
+		return RolloutStatus{}, fmt.Errorf("the bridge is already running %d rollbacks; try again later; %w",
+			maxJobs, ErrCannotRollBack)
+	case err != nil:
+		return RolloutStatus{}, fmt.Errorf("the rollback was not started: %w", err)
 	}
 	select {
 	case <-recorded:
-	case err := <-job.result:
+	case err := <-result:
 		if err != nil {
 			return RolloutStatus{}, err
 		}
 	case <-waitCtx.Done():
 		return RolloutStatus{}, fmt.Errorf("the rollback has not started yet, but may still start: %w", waitCtx.Err())
 	}
-	list, err := g.Rollouts(ctx, target.row.Group, target.row.ID, 1)
+	list, err := rs.Statuses.Rollouts(ctx, target.row.Group, target.row.ID, 1)
 	if err == nil && len(list) == 0 {
 		err = errNotInJournal
 	}
@@ -66,13 +61,4 @@ func (g *Groups) startRollback(ctx context.Context, target *journalRecord,
 		return RolloutStatus{}, fmt.Errorf("the rollback has started, but its progress cannot be read: %w", err)
 	}
 	return list[0], nil
-}
-
-// runRollbackJob runs a rollback to its end. If ctx ends first, any bridge resumes the rollback.
-func (g *Groups) runRollbackJob(ctx context.Context, job rollbackJob) error {
-	_, err := g.awaitRollback(call.WithCaller(ctx, job.caller), job.rollbackRequest)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrCannotRollBack) {
-		g.Log.Warn("cannot run a rollback", "rollout", job.RolloutID, "error", err.Error())
-	}
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -14,13 +15,15 @@ func TestRollBack_ReportsStartAfterCallerDisconnects(t *testing.T) {
 		g, result := w.groups(), make(chan error, 1)
 		ctx, disconnect := context.WithCancel(t.Context())
 		go func() {
-			_, err := g.RollBack(ctx, "shops", RollbackOptions{NoWait: true})
+			_, err := g.Restorer.RollBack(ctx, nil, "shops", RollbackOptions{NoWait: true})
 			result <- err
 		}()
-		job := <-g.rollbackJobs // The test stands in for RunRollbacks.
+		synctest.Wait() // The request waits for the job runner.
 		disconnect()
 		synctest.Wait()
-		job.onRecorded()
+		go func() { _ = g.Restorer.RunRollbacks(t.Context()) }()
 		must.NoError(t, <-result)
+		time.Sleep(time.Minute)
+		w.expect(t, webKey, "- - -", imageField)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -28,12 +28,24 @@ type objectRead struct {
 	content json.RawMessage
 }
 
+// recorderOptions describes the Apply action that a stateRecorder records.
+type recorderOptions struct {
+	client Client
+	states *previousStates
+	lease  *Lease
+	log    *slog.Logger
+	member string
+	steps  []plan.Step
+	// isRequired is true if the rollout has autoRollback. isResumed is true if another owner may have run steps.
+	isRequired, isResumed bool
+	// onReadFailure is called if an object cannot be read before the change.
+	onReadFailure func(memberResult)
+}
+
 // stateRecorder records the objects of one member during one Apply action. Its maps are indexed by plan.Ref.Key.
 type stateRecorder struct {
-	*execution
+	recorderOptions
 
-	member    string
-	isResumed bool
 	// before has the objects that this action has read before its first change.
 	before   map[string]objectRead
 	entries  []rollback.Entry
@@ -42,23 +54,16 @@ type stateRecorder struct {
 	isStored bool
 }
 
-func (e *execution) newStateRecorder(member string, isResumed bool) *stateRecorder {
-	return &stateRecorder{execution: e, member: member, isResumed: isResumed, before: map[string]objectRead{},
+// newRecorder returns a recorder that has read nothing.
+func newRecorder(opts recorderOptions) *stateRecorder {
+	return &stateRecorder{recorderOptions: opts, before: map[string]objectRead{},
 		outcomes: map[string]rollback.Outcome{}}
-}
-
-// rollsBackAutomatically reports whether the group had autoRollback when the rollout started.
-func (e *execution) rollsBackAutomatically() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.detail.AutoRollback
 }
 
 // storePreviousState stores the member's objects before the first change. If that fails, the rollout continues only if
 // it has no automatic rollback.
 func (r *stateRecorder) storePreviousState(ctx context.Context, detail *memberDetail,
 	mayChange func() bool) rollout.Result {
-	required := r.rollsBackAutomatically()
 	for attempt := 1; ; attempt++ {
 		problem, temporary := r.tryStorePreviousState(ctx, detail)
 		switch {
@@ -66,15 +71,15 @@ func (r *stateRecorder) storePreviousState(ctx context.Context, detail *memberDe
 			return rollout.Result{Code: rollout.Success}
 		case !mayChange():
 			return rollout.Result{Code: rollout.Deferred}
-		case required && temporary && attempt < maxStateWrites && backoff.Sleep(ctx, retryInterval) == nil:
+		case r.isRequired && temporary && attempt < maxStateWrites && backoff.Sleep(ctx, retryInterval) == nil:
 			continue
 		}
-		r.groups.previous.notStored.Inc()
-		if required {
+		r.states.notStored.Inc()
+		if r.isRequired {
 			return previousStateFailure(problem)
 		}
-		r.groups.Log.Warn("cannot store the previous state; the cluster cannot be rolled back", "group", r.spec.Name,
-			"rollout", r.id, "account", r.member, "error", problem.Reason)
+		r.log.Warn("cannot store the previous state; the cluster cannot be rolled back", "group", r.lease.Row.Group,
+			"rollout", r.lease.Row.ID, "account", r.member, "error", problem.Reason)
 		return rollout.Result{Code: rollout.Success}
 	}
 }
@@ -85,7 +90,7 @@ func (r *stateRecorder) tryStorePreviousState(ctx context.Context, detail *membe
 	if r.isResumed {
 		// Keep what the previous owner stored, because the live objects may already have the rollout's change.
 		var outcomes []rollback.Outcome
-		found, err := r.groups.previous.loadState(ctx, r.id, r.member, &r.entries, &outcomes)
+		found, err := r.states.loadState(ctx, r.lease.Row.ID, r.member, &r.entries, &outcomes)
 		if err != nil {
 			return problemf("%s", err), !errors.Is(err, errStateUnreadable)
 		}
@@ -101,7 +106,7 @@ func (r *stateRecorder) tryStorePreviousState(ctx context.Context, detail *membe
 	if problem, ok := r.readEntries(ctx, detail); !ok {
 		return problem, false
 	}
-	if err := r.groups.previous.storeState(ctx, r.row(store.BeforeChange, r.journalRow.Owner), r.entries); err != nil {
+	if err := r.states.storeState(ctx, r.row(store.BeforeChange, r.lease.Row.Owner), r.entries); err != nil {
 		return problemf("%s", err), !errors.Is(err, rollback.ErrTooLarge)
 	}
 	r.isStored = true
@@ -109,19 +114,20 @@ func (r *stateRecorder) tryStorePreviousState(ctx context.Context, detail *membe
 }
 
 func (r *stateRecorder) row(part store.StatePart, writer string) store.PreviousState {
-	return store.PreviousState{RolloutID: r.id, Group: r.spec.Name, Account: r.member, Part: part, Writer: writer}
+	return store.PreviousState{RolloutID: r.lease.Row.ID, Group: r.lease.Row.Group, Account: r.member, Part: part,
+		Writer: writer}
 }
 
 // readEntries sets entries to the objects that the member's plan changes. It reuses the objects in before.
 func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (_ rollout.Problem, ok bool) {
 	r.entries = nil
 	// Without autoRollback, the previous owner may have changed the member without storing its state.
-	mayBeChanged := r.isResumed && !r.rollsBackAutomatically()
+	mayBeChanged := r.isResumed && !r.isRequired
 	indexByKey, size := map[string]int{}, 0
-	for _, step := range r.plans[r.member].Steps {
+	for _, step := range r.steps {
 		refs, result := r.readStepObjects(ctx, step)
 		if !result.ok() {
-			r.recordDisconnected(result)
+			r.onReadFailure(result)
 			problem := result.toProblem(nil, step.MayTouchSecret)
 			return problem.WithPrefix(step.Ref.String() + ": "), false
 		}
@@ -156,9 +162,9 @@ func (r *stateRecorder) readEntries(ctx context.Context, detail *memberDetail) (
 func (r *stateRecorder) listAdoptable(ctx context.Context, step plan.Step) *rollback.Adoptable {
 	adoptable := &rollback.Adoptable{}
 	add := func(o plan.Object) { adoptable.UIDs = append(adoptable.UIDs, rollback.IdentityOf(o).UID) }
-	ctx = call.WithRepeatedRead(ctx) // Keep the lists out of the history.
+	client := r.client.WithRepeatedReads() // Keep the lists out of the history.
 	for _, q := range rollback.DependentQueries(step.Manifest) {
-		if result := r.groups.visitObjects(ctx, r.member, step.Ref.Namespace, q, add); !result.ok() {
+		if result := client.visitObjects(ctx, r.member, step.Ref.Namespace, q, add); !result.ok() {
 			return nil
 		}
 	}
@@ -181,20 +187,20 @@ func mayHaveStep(live plan.Object, step plan.Step, t trackedObject) bool {
 // readStepObjects adds the objects that a step changes to before, and returns their references.
 func (r *stateRecorder) readStepObjects(ctx context.Context, step plan.Step) (refs []plan.Ref, result memberResult) {
 	if step.Ref.Name == "" {
-		items, result := r.groups.listObjects(ctx, r.member, step.Ref, step.Op.GetDelete().GetLabelSelector())
+		items, result := r.client.listObjects(ctx, r.member, step.Ref, step.Op.GetDelete().GetLabelSelector())
 		for _, item := range items {
 			content, _ := json.Marshal(item) // Marshal cannot fail on decoded JSON.
 			ref := plan.Ref{Kind: step.Ref.Kind, Namespace: item.Ref().Namespace, Name: item.Ref().Name}
-			refs, r.before[ref.Key()] = append(refs, ref), objectRead{item, content}
+			refs, r.before[ref.Key()] = append(refs, ref), objectRead{object: item, content: content}
 		}
 		return refs, result
 	}
 	if _, found := r.before[step.Ref.Key()]; !found {
-		live, result := r.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.member, step.Ref)
+		live, result := r.client.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.member, step.Ref)
 		if !result.ok() {
 			return nil, result
 		}
-		r.before[step.Ref.Key()] = objectRead{live, result.output}
+		r.before[step.Ref.Key()] = objectRead{object: live, content: result.output}
 	}
 	return []plan.Ref{step.Ref}, successResult(r.member)
 }
@@ -219,8 +225,8 @@ func (r *stateRecorder) recordSuccess(ctx context.Context, step plan.Step, resul
 	}
 	// Read the object if the step did not print it, or printed it in another API version than a read returns.
 	if after.object == nil || before.object != nil && before.object["apiVersion"] != after.object["apiVersion"] {
-		live, result := r.groups.getObject(ctx, r.member, newGet(step.Ref))
-		after = objectRead{live, result.output}
+		live, result := r.client.getObject(ctx, r.member, newGet(step.Ref))
+		after = objectRead{object: live, content: result.output}
 	}
 	switch version := rollback.ResourceVersion(after.object); {
 	case after.object == nil:
@@ -259,7 +265,7 @@ func (r *stateRecorder) recordDeletedBySelector(step plan.Step, effects []*linkv
 // recordFailure records that step i has failed, so that the later steps do not run. changedNothing is true if the step
 // certainly had no effect.
 func (r *stateRecorder) recordFailure(i int, changedNothing bool) {
-	steps := r.plans[r.member].Steps
+	steps := r.steps
 	for _, step := range steps[i:] {
 		// In a resumed action, the previous owner may have run the later steps.
 		if _, found := r.outcomes[step.Ref.Key()]; !found && !r.isResumed && step.Ref.Name != "" {
@@ -273,7 +279,7 @@ func (r *stateRecorder) recordFailure(i int, changedNothing bool) {
 
 // storeOutcomes stores what the steps left behind. If that fails, a rollback decides from the live objects instead.
 func (r *stateRecorder) storeOutcomes(ctx context.Context, detail *memberDetail) {
-	if !r.isStored || r.takenOver.Load() {
+	if !r.isStored || r.lease.IsLost() {
 		return
 	}
 	detail.LeftUnchanged = len(r.outcomes) == len(r.entries)
@@ -281,9 +287,33 @@ func (r *stateRecorder) storeOutcomes(ctx context.Context, detail *memberDetail)
 		detail.LeftUnchanged = detail.LeftUnchanged && o.IsUnchanged
 	}
 	// Every owner uses the same writer, so that a resumed action can complete the outcomes of the previous owner.
-	err := r.groups.previous.storeState(ctx, r.row(store.AfterChange, ""), slices.Collect(maps.Values(r.outcomes)))
+	err := r.states.storeState(ctx, r.row(store.AfterChange, ""), slices.Collect(maps.Values(r.outcomes)))
 	if err != nil {
-		r.groups.Log.Warn("cannot store the result of a change for a rollback", "group", r.spec.Name, "rollout", r.id,
+		r.log.Warn("cannot store the result of a change for a rollback", "group", r.lease.Row.Group, "rollout", r.lease.Row.ID,
 			"account", r.member, "error", err.Error())
 	}
+}
+
+// checkPreviousState fails the dry run of a member whose previous state an automatic rollback could not use. It reads
+// nothing for a small plan that only applies manifests, because the dry run of an apply has already read its object.
+func (r *stateRecorder) checkPreviousState(ctx context.Context, detail *memberDetail) rollout.Result {
+	size, onlyApplies := 0, true
+	for _, step := range r.steps {
+		size, onlyApplies = size+len(plan.Manifests(step.Op)), onlyApplies && step.Op.GetApply() != nil
+	}
+	if onlyApplies && size < rollback.MaxStoredBytes/4 || !r.isRequired {
+		return rollout.Result{Code: rollout.Success}
+	}
+	if problem, ok := r.readEntries(ctx, detail); !ok {
+		return previousStateFailure(problem)
+	}
+	if _, err := r.states.codec.Encode(r.entries); err != nil {
+		return previousStateFailure(problemf("%s", err))
+	}
+	return rollout.Result{Code: rollout.Success}
+}
+
+func previousStateFailure(problem rollout.Problem) rollout.Result {
+	return rollout.Result{NothingChanged: true,
+		Problem: problem.WithPrefix("cannot store the previous state, which autoRollback requires: ")}
 }

@@ -16,7 +16,7 @@ import (
 
 // deletion is one attempt to delete the root of a cascade and its dependents.
 type deletion struct {
-	restorer memberRestorer
+	restorer *memberRestorer
 	change   rollback.Change
 	cascade  *rollback.Cascade
 	// implicit lists the dependents that Kubernetes deletes with the root.
@@ -29,14 +29,14 @@ type deletion struct {
 	note string
 }
 
-func (r memberRestorer) newDeletion(c rollback.Change, live plan.Object) *deletion {
+func (r *memberRestorer) newDeletion(c rollback.Change, live plan.Object) *deletion {
 	return &deletion{restorer: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
 }
 
 // checkAgent returns a decision with a reason unless all agents of the member delete with preconditions.
-func (r memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
+func (r *memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
 	for deadline := time.Now().Add(reconnectTimeout); ; {
-		switch levels := r.groups.AgentCapabilities(r.result.Name); {
+		switch levels := r.Pool.AgentCapabilities(r.result.Name); {
 		case len(levels) > 0 && slices.Min(levels) >= link.DeletePreconditions:
 			return rollback.Decision{}
 		case len(levels) > 0:
@@ -105,7 +105,7 @@ func (d *deletion) checkAdoption(ctx context.Context, decision rollback.Decision
 func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
 	isRootDeleted bool) (dependents []rollback.Dependent, result memberResult) {
 	r := d.restorer
-	result = r.groups.visitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
+	result = r.client.visitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
 		dependent, found := d.cascade.Add(o, isRootDeleted)
 		if found && !(r.DryRun && r.stateOf(dependent.Ref) == rollback.Removed) {
 			dependents = append(dependents, dependent)

@@ -120,7 +120,7 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 		w.deployWithPod(t)
 		for _, dryRun := range []bool{true, false} {
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
-			status, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{DryRun: dryRun})
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{DryRun: dryRun})
 			must.NoError(t, err)
 			results := ""
 			for _, o := range status.Rollback.Members[0].Objects {
@@ -267,7 +267,8 @@ func TestRollBack_DeletesDependentsAfterCrashAtEveryCall(t *testing.T) {
 			w.deployWithPod(t)
 			bridge, ctx := w.newCrashableBridge(t)
 			bridge.crashAfter = call
-			_, _ = bridge.groups().RollBack(ctx, "shops", RollbackOptions{}) // The call fails if the bridge crashes.
+			// The call fails if the bridge crashes.
+			_, _ = bridge.groups().Restorer.RollBack(ctx, nil, "shops", RollbackOptions{})
 			w.runRollbacks(t, 10*time.Minute)
 			w.withLock(func() { crashed = bridge.dead })
 			expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")

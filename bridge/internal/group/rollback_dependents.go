@@ -24,7 +24,7 @@ const (
 )
 
 // checkUsers returns a decision with a reason if a workload may need a live object that would be removed.
-func (r memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
+func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	memberResult) {
 	success, ref := successResult(r.result.Name), live.Ref()
 	// A custom resource that stays may use the created objects in a way that only its operator knows.
@@ -44,7 +44,7 @@ func (r memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live 
 				user = o.Ref().String()
 			}
 		}
-		switch result := r.groups.visitObjects(ctx, r.result.Name, ref.Namespace, rollback.Query{Kind: kind}, visit); {
+		switch result := r.client.visitObjects(ctx, r.result.Name, ref.Namespace, rollback.Query{Kind: kind}, visit); {
 		case !result.ok():
 			return r.keepAfterFailure(ctx, "cannot check whether a "+kind+" uses it", result)
 		case user != "":
@@ -55,9 +55,10 @@ func (r memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live 
 }
 
 // checkOwners returns a decision with a reason if restoring an object would make the garbage collector delete it.
-func (r memberRestorer) checkOwners(ctx context.Context, owners []rollback.Identity) (rollback.Decision, memberResult) {
+func (r *memberRestorer) checkOwners(ctx context.Context,
+	owners []rollback.Identity) (rollback.Decision, memberResult) {
 	for _, owner := range owners {
-		live, result := r.groups.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.result.Name, owner.Ref)
+		live, result := r.client.getObjectWithRetry(ctx, time.Now().Add(reconnectTimeout), r.result.Name, owner.Ref)
 		if !result.ok() || !owner.IsAlive(live) {
 			return rollback.Decision{State: rollback.Failed, Reason: "its previous owner, " + owner.Ref.String() +
 				", was deleted, so Kubernetes could delete the restored resource"}, result
@@ -68,7 +69,7 @@ func (r memberRestorer) checkOwners(ctx context.Context, owners []rollback.Ident
 
 // keepAfterFailure returns the decision to keep an object whose check has failed. It returns the failure instead if the
 // rollback cannot continue in the member.
-func (r memberRestorer) keepAfterFailure(ctx context.Context, problem string, result memberResult) (rollback.Decision,
+func (r *memberRestorer) keepAfterFailure(ctx context.Context, problem string, result memberResult) (rollback.Decision,
 	memberResult) {
 	if result.isDisconnected() || ctx.Err() != nil {
 		return rollback.Decision{}, result
@@ -78,33 +79,38 @@ func (r memberRestorer) keepAfterFailure(ctx context.Context, problem string, re
 
 // visitObjects calls visit for each object in a namespace that matches a query. It succeeds only if the list is
 // complete. Queries name built-in kinds, so an unknown kind is a failure too.
-func (g *Groups) visitObjects(ctx context.Context, member, namespace string, q rollback.Query,
+func (c Client) visitObjects(ctx context.Context, member, namespace string, q rollback.Query,
 	visit func(plan.Object)) memberResult {
 	list := &linkv1.List{Kinds: []string{q.Kind}, Namespace: namespace, LabelSelector: q.LabelSelector,
 		FieldSelector: q.FieldSelector}
-	result := g.listWithLimit(ctx, member, list, maxSmallListBytes)
+	result := c.listWithLimit(ctx, member, list, maxSmallListBytes)
 	if result.truncated {
 		// Wait for capacity before the slot, because some callers already have capacity when they wait for a slot.
-		ctx, release, err := g.admit(ctx, member)
+		c, release, err := c.admit(ctx, member)
 		if err != nil {
 			return memberResult{err: err}
 		}
 		defer release()
 		select {
-		case g.capacity.rollbackListSlots <- struct{}{}:
-			defer func() { <-g.capacity.rollbackListSlots }()
+		case c.pool.largeListSlots <- struct{}{}:
+			defer func() { <-c.pool.largeListSlots }()
 		case <-ctx.Done():
 			return memberResult{err: ctx.Err()}
 		}
-		result = g.listWithLimit(ctx, member, list, limits.ObjectBytes)
+		result = c.listWithLimit(ctx, member, list, limits.ObjectBytes)
 	}
+	return result.visitItems(visit)
+}
+
+// visitItems calls visit for each object in the output of a list. It returns a result without the output.
+func (a *memberResult) visitItems(visit func(plan.Object)) memberResult {
 	var output struct{ Items []json.RawMessage }
 	switch {
-	case !result.ok():
-		return result
-	case result.truncated:
-		return memberResult{err: errOutputTooLong}
-	case json.Unmarshal(result.output, &output) != nil:
+	case !a.ok():
+		return memberResult{member: a.member, outcome: a.outcome, err: a.err, truncated: a.truncated}
+	case a.truncated:
+		return memberResult{err: errOutputTooLong, truncated: true}
+	case json.Unmarshal(a.output, &output) != nil:
 		return memberResult{err: errNotAnObject}
 	}
 	for _, item := range output.Items { // Decode one item at a time, because a decoded list is many times larger.
@@ -114,15 +120,15 @@ func (g *Groups) visitObjects(ctx context.Context, member, namespace string, q r
 		}
 		visit(o)
 	}
-	return successResult(member)
+	return successResult(a.member)
 }
 
-func (g *Groups) listWithLimit(ctx context.Context, member string, list *linkv1.List, maxBytes int64) memberResult {
+func (c Client) listWithLimit(ctx context.Context, member string, list *linkv1.List, maxBytes int64) memberResult {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	op := &linkv1.Operation{Caller: callerOf(ctx), Operation: &linkv1.Operation_List{List: list}}
 	return retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
-		return g.runOnMemberWithBuffer(ctx, member, op, false,
-			&limitedBuffer{sharedByteCount: new(atomic.Int64), maxBytes: maxBytes})
+		return c.runWithBuffer(ctx, member, op,
+			newBuffer(new(atomic.Int64), maxBytes))
 	})
 }

@@ -15,24 +15,6 @@ import (
 
 // This file stores the group's desired state before a rollout, and restores it after a complete rollback.
 
-// previousDesiredState is the part of a group's desired state that a rollout may change.
-type previousDesiredState struct {
-	// Keys lists the keys of that part. Objects has an entry for each key that was in the desired state.
-	Keys    []string                `json:"keys,omitempty"`
-	Objects []previousDesiredObject `json:"objects,omitempty"`
-}
-
-// previousDesiredObject is a row of the desired state. Its manifest is decrypted, because a key rotation re-encrypts
-// only the previousDesiredState as a whole.
-type previousDesiredObject struct {
-	Key                  string `json:"key"`
-	Manifest             []byte `json:"manifest"`
-	Replicas             *int32 `json:"replicas,omitempty"`
-	UntrackedChangeCount int    `json:"untrackedChanges,omitempty"`
-	User                 string `json:"user,omitempty"`
-	AppliedAt            int64  `json:"appliedAt"`
-}
-
 // desiredStateKeys returns the keys under which the desired state may have the claimed objects. A stored manifest may
 // not have specified a namespace.
 func desiredStateKeys(claims map[string]string) map[string]bool {
@@ -48,39 +30,30 @@ func desiredStateKeys(claims map[string]string) map[string]bool {
 
 // prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes
 // the desired state. The row also tells every bridge that the rollout must be rolled back if it stops.
-func (e *execution) prepareRollback(ctx context.Context, state rollout.State) error {
-	e.mu.Lock()
-	prepared, automatic, outdated := e.detail.RollbackPrepared, e.detail.AutoRollback, e.detail.ObjectsMarkedOutdated
-	e.mu.Unlock()
+func (s *saver) prepareRollback(ctx context.Context, state rollout.State) error {
+	s.mu.Lock()
+	prepared, automatic, outdated := s.detail.RollbackPrepared, s.detail.AutoRollback, s.detail.ObjectsMarkedOutdated
+	s.mu.Unlock()
 	if prepared || state.StartedWaveCount == 0 {
 		return nil
 	}
-	var previous previousDesiredState
-	if !e.isSync && !outdated {
-		previous.Keys = slices.Sorted(maps.Keys(desiredStateKeys(e.claimedObjects())))
+	var keys []string
+	if !s.isSync && !outdated {
+		keys = slices.Sorted(maps.Keys(desiredStateKeys(s.claimedObjects())))
 	}
-	rows, err := e.groups.Rollbacks.FindGroupObjects(ctx, e.spec.Name, previous.Keys)
+	previous, err := s.DesiredState.snapshot(ctx, s.spec.Name, keys)
 	if err != nil {
 		return err
 	}
-	for _, o := range rows {
-		// Omit a manifest that cannot be decrypted. It is unusable, and must not prevent the deploy that replaces it.
-		if manifest, err := e.groups.Encrypter.Decrypt(desiredStateEncryptionContext(o.Group, o.Object),
-			o.EncryptedManifest); err == nil {
-			previous.Objects = append(previous.Objects, previousDesiredObject{Key: o.Object, Manifest: manifest,
-				Replicas: o.Replicas, UntrackedChangeCount: o.UntrackedChangeCount, User: o.User,
-				AppliedAt: o.AppliedAt})
-		}
-	}
 	// Use a new writer for each attempt, so that the first row that was committed is kept.
-	row := store.PreviousState{RolloutID: e.id, Group: e.spec.Name, Writer: rand.Text(), RollbackPending: automatic}
-	if err = e.groups.previous.storeState(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
+	row := store.PreviousState{RolloutID: s.id, Group: s.spec.Name, Writer: rand.Text(), RollbackPending: automatic}
+	if err = s.Journal.Previous.storeState(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
 		// A rollback then only marks the desired state as outdated.
-		err = e.groups.previous.storeState(ctx, row, previousDesiredState{})
+		err = s.Journal.Previous.storeState(ctx, row, previousDesiredState{})
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.detail.RollbackPrepared = err == nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.detail.RollbackPrepared = err == nil
 	return err
 }
 
@@ -129,7 +102,7 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 		if r.laterDesired.replaced[key] {
 			continue
 		}
-		if err := r.groups.DesiredState.MarkGroupObjectStale(ctx, r.row.Group, key); err != nil {
+		if err := r.DesiredState.MarkGroupObjectStale(ctx, r.target.row.Group, key); err != nil {
 			return err
 		}
 	}
@@ -158,11 +131,11 @@ func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, late
 	defer cancel()
 	i := slices.IndexFunc(r.previousDesired.Objects, func(o previousDesiredObject) bool { return o.Key == key })
 	if i < 0 {
-		return r.groups.DesiredState.DeleteGroupObject(ctx, r.row.Group, key)
+		return r.DesiredState.DeleteGroupObject(ctx, r.target.row.Group, key)
 	}
 	o := r.previousDesired.Objects[i]
 	if later.scaled[key] { // The members keep the replicas of the later scale.
-		current, err := r.groups.Rollbacks.FindGroupObjects(ctx, r.row.Group, []string{key})
+		current, err := r.DesiredState.FindGroupObjects(ctx, r.target.row.Group, []string{key})
 		if err != nil {
 			return err
 		}
@@ -172,11 +145,5 @@ func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, late
 			o.Replicas = current[0].Replicas
 		}
 	}
-	ciphertext, err := r.groups.Encrypter.Encrypt(desiredStateEncryptionContext(r.row.Group, key), o.Manifest)
-	if err != nil {
-		return err
-	}
-	return r.groups.Rollbacks.RestoreGroupObject(ctx, store.GroupObject{Group: r.row.Group, Object: key,
-		EncryptedManifest: ciphertext, Replicas: o.Replicas, UntrackedChangeCount: o.UntrackedChangeCount, User: o.User,
-		AppliedAt: o.AppliedAt})
+	return r.DesiredState.restoreSnapshotObject(ctx, r.target.row.Group, o)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/health"
 )
@@ -19,9 +18,10 @@ import (
 const unblockTimeout = 30 * time.Second
 
 // awaitHealthy returns why a restored workload is not healthy once timeout has passed since startedAt, or "".
-func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Change, startedAt time.Time,
+func (r *memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Change, startedAt time.Time,
 	timeout time.Duration) string {
-	ctx = call.WithRepeatedRead(ctx) // The history already has the read before the restore.
+	waiter := *r
+	waiter.client = r.client.WithRepeatedReads() // The history already has the read before the restore.
 	// Wait briefly even after the deadline, because the member may have had to wait for its turn.
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*retryInterval)
 	for deadline := time.Now().Add(remaining); ctx.Err() == nil; {
@@ -29,7 +29,7 @@ func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Cha
 		for _, c := range changes {
 			if c.RunsPods() && !c.Ref.IsJobOrPod() && r.stateOf(c.Ref) == rollback.Restored &&
 				(timeout > 0 || c.Ref.HasKind("statefulSet")) {
-				reason = cmp.Or(reason, r.unhealthyReason(ctx, c))
+				reason = cmp.Or(reason, waiter.unhealthyReason(ctx, c))
 			}
 		}
 		switch expired := !time.Now().Before(deadline); {
@@ -45,10 +45,10 @@ func (r memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Cha
 
 // unhealthyReason returns why a restored object is not healthy, or "". A failed object does not end the wait, because
 // its status may still describe the pods of the rollout's version.
-func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
-	get, policy := newGet(c.Ref), r.groups.HealthPolicy.For(r.result.Name)
+func (r *memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) string {
+	get, policy := newGet(c.Ref), r.HealthPolicy.For(r.result.Name)
 	get.Diagnose, get.ManagedFields = c.Ref.IsWorkload(), !c.Ref.IsNativeKind()
-	live, result := r.groups.getObject(ctx, r.result.Name, get)
+	live, result := r.client.getObject(ctx, r.result.Name, get)
 	switch {
 	case !result.ok():
 		return c.Ref.String() + ": " + result.toProblem(nil, c.MayTouchSecret()).Reason
@@ -70,8 +70,8 @@ func (r memberRestorer) unhealthyReason(ctx context.Context, c rollback.Change) 
 
 // deleteBlockingPods deletes the broken pods that keep a StatefulSet from rolling back. It returns the result of
 // listing them, and ignores a failed delete, because the next health check tries again.
-func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) memberResult {
-	pods, listed := r.groups.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
+func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Change, set plan.Object) memberResult {
+	pods, listed := r.client.listObjects(ctx, r.result.Name, plan.Ref{Kind: "pod", Namespace: set.Ref().Namespace},
 		set.PodSelector())
 	find := c.BlockingPods
 	if r.DryRun {
@@ -98,7 +98,7 @@ func (r memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chang
 }
 
 // predictBlockingPods adds the pods that the wait for the restored StatefulSets would delete to a dry run's result.
-func (r memberRestorer) predictBlockingPods(ctx context.Context, changes []rollback.Change) {
+func (r *memberRestorer) predictBlockingPods(ctx context.Context, changes []rollback.Change) {
 	for _, c := range changes {
 		if c.Ref.HasKind("statefulSet") && r.stateOf(c.Ref) == rollback.Restored {
 			set, result := r.readLiveObject(ctx, c)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -23,16 +22,16 @@ func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
 	if err := r.encodeRow(); err != nil {
 		return err
 	}
-	// Ignore whether the row was acquired. The save that follows verifies the ownership.
-	switch journal := r.groups.Journal; {
+	switch {
 	case r.existing == nil:
-		err = journal.CreateRollout(ctx, r.row, slices.Sorted(maps.Keys(r.detail.ClaimedObjects))...)
+		err = r.lease.Create(ctx, r.detail.ClaimedObjects)
 	case r.existing.isUnfinished():
-		r.row.SaveSequence = r.existing.row.SaveSequence + 1 // Skip a save that the previous owner may have made since.
-		r.groups.Log.Warn("resuming a rollback that was interrupted", "group", r.row.Group, "rollout", r.RolloutID)
-		_, err = journal.TakeOverRollout(ctx, r.row.ID, r.existing.row.Owner, r.row.Owner, r.row.Bridge, r.row.State)
+		// Skip a save that the previous owner may have made since.
+		r.lease.Row.SaveSequence = r.existing.row.SaveSequence + 1
+		r.Log.Warn("resuming a rollback that was interrupted", "group", r.target.row.Group, "rollout", r.RolloutID)
+		err = r.lease.TakeOver(ctx, r.existing.row.Owner, r.lease.Row.State)
 	default:
-		_, err = r.groups.Rollbacks.ReopenRollback(ctx, r.row, r.existing.row.Owner)
+		err = r.lease.Reopen(ctx, r.existing.row.Owner)
 	}
 	if err != nil {
 		return err
@@ -41,20 +40,19 @@ func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
 	if _, err := r.save(ctx); err != nil {
 		return err
 	}
-	return r.groups.Rollbacks.ClearPendingRollback(ctx, r.RolloutID)
+	return r.Journal.ClearPendingRollback(ctx, r.RolloutID)
 }
 
 // keepLease saves the progress until done is closed, and calls stop if someone requests a stop. It returns an error if
 // the rollback must be suspended.
-func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc,
-	progress *rollbackProgress) error {
+func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc) error {
 	ticker := time.NewTicker(rollbackHeartbeatInterval)
 	defer ticker.Stop()
 	for savedAt := time.Now(); ; {
 		r.mu.Lock()
 		line := r.report.Summary()
 		r.mu.Unlock()
-		progress.report(line)
+		r.reportProgress(line)
 		select {
 		case <-done:
 			return nil
@@ -77,30 +75,35 @@ func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop 
 func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	sentAt, owned := time.Now(), false
+	sentAt := time.Now()
 	r.mu.Lock()
 	wasSaved := r.isSaved
 	r.isSaved = true
 	r.mu.Unlock()
-	if wasSaved {
-		owned, err = r.groups.Journal.HeartbeatRollout(ctx, r.row.ID, r.row.Owner)
-	} else if err = r.encodeRow(); err == nil {
-		r.row.SaveSequence++
-		owned, err = r.groups.Journal.SaveRollout(ctx, r.row)
-	}
-	if err == nil && !owned {
-		return "", errTakenOver
-	}
-	var signals store.RolloutSignals
-	if err == nil {
-		signals, err = r.groups.Journal.RolloutSignals(ctx, r.row.ID)
-	}
+	signals, err := r.writeRow(ctx, !wasSaved)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
 		r.leaseStartedAt = sentAt
 	}
 	return signals.StopReason, err
+}
+
+func (r *rollbackRun) writeRow(ctx context.Context, hasChanged bool) (signals store.RolloutSignals, err error) {
+	release, err := r.lease.AcquireConnection(ctx, hasChanged)
+	if err != nil {
+		return signals, err
+	}
+	defer release()
+	if !hasChanged {
+		err = r.lease.Renew(ctx)
+	} else if err = r.encodeRow(); err == nil {
+		err = r.lease.Save(ctx)
+	}
+	if err != nil {
+		return signals, err
+	}
+	return r.Journal.RolloutSignals(ctx, r.lease.Row.ID)
 }
 
 // encodeRow encodes the report into row. The row also gets the state of a rollout with one wave, from which other
@@ -137,8 +140,8 @@ func (r *rollbackRun) encodeRow() (err error) {
 	if err != nil {
 		return err
 	}
-	r.row.State, r.row.Plan = string(state.Outcome), string(content)
-	r.row.EncryptedDetail, err = r.groups.encryptJSON(r.row.ID, r.detail)
+	r.lease.Row.State, r.lease.Row.Plan = string(state.Outcome), string(content)
+	r.lease.Row.EncryptedDetail, err = r.Journal.encryptJSON(r.lease.Row.ID, r.detail)
 	return err
 }
 
@@ -157,7 +160,7 @@ func (r *rollbackRun) awaitLease(ctx context.Context) error {
 }
 
 // findRollbacks returns the rollbacks of the given rollouts, by the ID of the rollout.
-func (g *Groups) findRollbacks(ctx context.Context, rollouts []store.Rollout) (map[string]*rollback.Report, error) {
+func (j *Journal) findRollbacks(ctx context.Context, rollouts []store.Rollout) (map[string]*rollback.Report, error) {
 	var ids []string
 	for _, row := range rollouts {
 		if row.StartedWaveCount > 0 && row.State != string(rollout.Running) {
@@ -167,7 +170,7 @@ func (g *Groups) findRollbacks(ctx context.Context, rollouts []store.Rollout) (m
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	rows, err := g.Rollbacks.RolloutsByID(ctx, ids)
+	rows, err := j.RolloutsByID(ctx, ids)
 	reports := map[string]*rollback.Report{}
 	for _, row := range rows {
 		if report := decodeRollback(row); report != nil {

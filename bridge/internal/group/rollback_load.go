@@ -17,7 +17,7 @@ import (
 // member's state, because all states together may not fit in memory.
 func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 	// The group's row is deleted first, so its presence proves that no row of a member has expired.
-	found, err := r.groups.previous.loadState(ctx, r.target.row.ID, "", &r.previousDesired)
+	found, err := r.Journal.Previous.loadState(ctx, r.target.row.ID, "", &r.previousDesired)
 	unavailable := ""
 	switch {
 	case errors.Is(err, errStateUnreadable):
@@ -28,7 +28,7 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 		unavailable = "its previous state has expired or was never stored; deploy the previous version instead"
 	}
 	if unavailable != "" && r.isManual {
-		return r.target.rejectRollback(unavailable)
+		return rejectRollback(r.target, unavailable)
 	}
 	var missing []rollout.Member
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
@@ -56,7 +56,7 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 		if r.report.HasRestorableMembers() {
 			reason += ", and add --allow-partial to roll back the other clusters"
 		}
-		return r.target.rejectRollback(reason)
+		return rejectRollback(r.target, reason)
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollb
 	}
 	var entries []rollback.Entry
 	var outcomes []rollback.Outcome
-	switch found, err := r.groups.previous.loadState(ctx, r.target.row.ID, member, &entries, &outcomes); {
+	switch found, err := r.Journal.Previous.loadState(ctx, r.target.row.ID, member, &entries, &outcomes); {
 	case errors.Is(err, errStateUnreadable):
 		return nil, err.Error(), nil
 	case err != nil:

@@ -26,28 +26,30 @@ const (
 type memberRestorer struct {
 	*rollbackRun
 
+	// client is admitted on the member while writeIfAllowed runs a write.
+	client Client
 	result *rollback.MemberResult
 	// keepsAllObjects is true if a workload that is not rolled back needs the configuration of the rollout.
 	keepsAllObjects bool
 }
 
-func (r *rollbackRun) newRestorer(m *rollback.MemberResult) memberRestorer {
-	return memberRestorer{rollbackRun: r, result: m}
+func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
+	return &memberRestorer{rollbackRun: r, client: r.Pool.RollbackClient(r.target.row.Group), result: m}
 }
 
 // fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
-func (r memberRestorer) fail(ctx context.Context, reason string) {
+func (r *memberRestorer) fail(ctx context.Context, reason string) {
 	if ctx.Err() == nil {
 		r.result.State, r.result.Reason = rollback.MemberNotRestored, reason
 	}
 }
 
-func (r memberRestorer) isActive(ctx context.Context) bool {
+func (r *memberRestorer) isActive(ctx context.Context) bool {
 	return ctx.Err() == nil && r.result.State == rollback.MemberPending
 }
 
 // loadChangesWithRetry returns the objects that the rollout changed in the member. It retries after a database error.
-func (r memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Change {
+func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Change {
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		changes, reason, err := r.loadChanges(ctx, r.result.Name)
 		if err != nil && attempt < maxRestoreAttempts && backoff.Sleep(ctx, retryInterval) == nil &&
@@ -63,7 +65,7 @@ func (r memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Cha
 }
 
 // restoreExisting restores the objects that existed before the rollout.
-func (r memberRestorer) restoreExisting(ctx context.Context) {
+func (r *memberRestorer) restoreExisting(ctx context.Context) {
 	changes := r.loadChangesWithRetry(ctx)
 	r.keepsAllObjects = r.recordWorkloadWithNewerChange(ctx, changes)
 	for _, c := range changes {
@@ -76,7 +78,7 @@ func (r memberRestorer) restoreExisting(ctx context.Context) {
 // recordWorkloadWithNewerChange records the result of a workload that cannot be rolled back, and reports whether there
 // is one. It looks only if the rollout has changed configuration in place, which is restored before the workloads.
 // Their pods would otherwise get a combination that nobody has deployed.
-func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, changes []rollback.Change) bool {
+func (r *memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, changes []rollback.Change) bool {
 	if !slices.ContainsFunc(changes, func(c rollback.Change) bool { return c.IsUsedByPods() && !c.IsCreation() }) {
 		return false
 	}
@@ -100,7 +102,7 @@ func (r memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, chang
 
 // completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
 // the rollout's version may need these objects until they are replaced.
-func (r memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
+func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
 	changes := r.loadChangesWithRetry(ctx)
 	unhealthy := ""
 	if r.DryRun {
@@ -125,7 +127,7 @@ func (r memberRestorer) completeMember(ctx context.Context, startedAt time.Time,
 }
 
 // stateOf returns the result so far of the object with the given reference.
-func (r memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
+func (r *memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
 	key := ref.Key()
 	for _, o := range r.result.Objects {
 		if o.Ref.Name == ref.Name && o.Ref.Key() == key {
@@ -136,7 +138,7 @@ func (r memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
 }
 
 // restoreObject restores or removes one object, unless an earlier attempt has done so.
-func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
+func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	if r.stateOf(c.Ref) != rollback.Unchanged {
 		return
 	}
@@ -164,7 +166,8 @@ func (r memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 }
 
 // recordResult adds the result of a decision about an object to the member's result.
-func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision, result memberResult) {
+func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision,
+	result memberResult) {
 	switch {
 	case result.isDisconnected():
 		r.fail(ctx, "the agent is not connected")
@@ -181,13 +184,13 @@ func (r memberRestorer) recordResult(ctx context.Context, c rollback.Change, d r
 
 // describeEdits returns a suffix for the reason of an edited object, such as ": image by kubectl-set", or "". It reads
 // the object again, because the other reads of a rollback omit the field managers.
-func (r memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d rollback.Decision) string {
+func (r *memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d rollback.Decision) string {
 	if d.Unedited == nil {
 		return ""
 	}
 	get := newGet(c.Ref)
 	get.ManagedFields = true
-	live, _ := r.groups.getObject(ctx, r.result.Name, get) // The reason is complete without the suffix.
+	live, _ := r.client.getObject(ctx, r.result.Name, get) // The reason is complete without the suffix.
 	if edits := diff.DescribeEdits(d.Unedited, live); edits != "" {
 		return ": " + edits
 	}
@@ -196,27 +199,27 @@ func (r memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d 
 
 // accessProblem returns why the rollback must not change an object in the member, or "". The circuit breaker is not a
 // reason, because a rollback repairs the failures that open it.
-func (r memberRestorer) accessProblem(ctx context.Context, c rollback.Change) string {
-	member, spec := r.result.Name, r.groups.findSpec(r.row.Group)
-	if reason := r.groups.stopReason(ctx, r.row.Group, nil, false); reason != "" || spec == nil {
+func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) string {
+	member, spec := r.result.Name, r.Directory.findSpec(r.target.row.Group)
+	if reason := r.Guard.stopReason(ctx, r.target.row.Group, nil, false); reason != "" || spec == nil {
 		return cmp.Or(reason, "the group was deleted")
 	}
-	if freeze := r.groups.DescribeFreeze(member); freeze != "" {
+	if freeze := r.Guard.DescribeFreeze(member); freeze != "" {
 		return "the account is " + freeze
 	}
 	// The permission to manage a group covers only its current members.
-	if account, found := r.groups.Accounts.Find(ctx, member); !found || !isMember(spec, &account) {
+	if account, found := r.Directory.Accounts.Find(ctx, member); !found || !isMember(spec, &account) {
 		return "the account is no longer a member of the group"
 	}
 	step := plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch}
-	if err := r.groups.validateScope(ctx, member, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
+	if err := r.Directory.validateScope(ctx, member, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
 		return err.Error()
 	}
 	return ""
 }
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.
-func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
+func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
 	live plan.Object, result memberResult) {
 	member := r.result.Name
 	if result = successResult(member); c.Ref.Name != "" {
@@ -235,13 +238,13 @@ func (r memberRestorer) decideObject(ctx context.Context, c rollback.Change, int
 }
 
 // newerChange returns why another rollout keeps an object, or "".
-func (r memberRestorer) newerChange(c rollback.Change) string {
+func (r *memberRestorer) newerChange(c rollback.Change) string {
 	member := r.result.Name
 	return cmp.Or(r.newerChanges[[2]string{member, c.Ref.Key()}], r.newerChanges[[2]string{member, c.PlanKey}])
 }
 
 // tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
-func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
+func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
 	memberResult) {
 	d, live, result := r.decideObject(ctx, c, interrupted)
 	deletion := r.newDeletion(c, live)
@@ -281,12 +284,12 @@ func (r memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inter
 }
 
 // readLiveObject returns the live object in the API version that the rollout stored.
-func (r memberRestorer) readLiveObject(ctx context.Context, c rollback.Change) (plan.Object, memberResult) {
+func (r *memberRestorer) readLiveObject(ctx context.Context, c rollback.Change) (plan.Object, memberResult) {
 	ref, deadline := c.Ref, time.Now().Add(reconnectTimeout)
-	live, result := r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
+	live, result := r.client.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
 	var differs bool
 	if ref.Kind, differs = c.PinnedKind(live); differs {
-		return r.groups.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
+		return r.client.getObjectWithRetry(ctx, deadline, r.result.Name, ref)
 	}
 	return live, result
 }

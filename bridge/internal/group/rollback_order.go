@@ -49,7 +49,7 @@ func (r *rollbackRun) loadOtherRollouts(ctx context.Context, keys []string, afte
 	lastID string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := r.groups.Rollbacks.ConcurrentRolloutsPage(ctx, keys, r.target.row.Age+time.Since(r.startedAt), afterID,
+	rows, err := r.Journal.ConcurrentRolloutsPage(ctx, keys, r.target.row.Age+time.Since(r.startedAt), afterID,
 		otherRolloutsPageSize)
 	if err != nil {
 		return nil, "", err
@@ -58,14 +58,14 @@ func (r *rollbackRun) loadOtherRollouts(ctx context.Context, keys []string, afte
 		lastID = rows[len(rows)-1].ID
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.ID == r.RolloutID || row.Group != r.row.Group && !r.mayShareMember(row)
+		return row.ID == r.RolloutID || row.Group != r.target.row.Group && !r.mayShareMember(row)
 	})
-	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	rollbacks, err := r.Journal.findRollbacks(ctx, rows)
 	if err != nil {
 		return nil, "", err
 	}
 	for _, row := range rows {
-		other, err := r.groups.decodeRecord(ctx, row)
+		other, err := r.Journal.decodeRecord(ctx, row)
 		if err != nil {
 			return nil, "", err
 		}
@@ -147,11 +147,11 @@ func (r *rollbackRun) keepReplacementVersions(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := r.groups.Journal.RecentRollouts(ctx, r.row.Group, maxRollbackCandidates)
+	rows, err := r.Journal.RecentRollouts(ctx, r.target.row.Group, maxRollbackCandidates)
 	if err != nil {
 		return err
 	}
-	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	rollbacks, err := r.Journal.findRollbacks(ctx, rows)
 	if err != nil {
 		return err
 	}

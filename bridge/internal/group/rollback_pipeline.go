@@ -16,12 +16,12 @@ import (
 
 // checkEarlierStages returns why this rollout must stop if a successful earlier stage of its pipeline has a rollback.
 // The rollout must be in the journal.
-func (e *execution) checkEarlierStages(ctx context.Context) (stopReason string, err error) {
-	pipeline, header := e.journalRow.PipelineExecutionID, store.TruncateExecutionHeader(e.journalRow.ExecutionHeader)
-	if pipeline == "" || e.isUndo() {
+func (s sequencer) checkEarlierStages(ctx context.Context) (stopReason string, err error) {
+	pipeline, header := s.lease.Row.PipelineExecutionID, store.TruncateExecutionHeader(s.lease.Row.ExecutionHeader)
+	if pipeline == "" || s.isUndo() {
 		return "", nil
 	}
-	rows, err := e.groups.Journal.PipelineRollouts(ctx, e.spec.Name, pipeline)
+	rows, err := s.Journal.PipelineRollouts(ctx, s.spec.Name, pipeline)
 	if err != nil {
 		return "", err
 	}
@@ -29,7 +29,7 @@ func (e *execution) checkEarlierStages(ctx context.Context) (stopReason string, 
 	var earlier []store.Rollout
 	isEarlier := map[string]bool{}
 	for _, row := range slices.Backward(rows) {
-		if row.ID == e.id || row.ExecutionHeader == header && strings.Contains(header, ":") {
+		if row.ID == s.id || row.ExecutionHeader == header && strings.Contains(header, ":") {
 			break
 		}
 		isEarlier[row.ExecutionHeader] = true
@@ -41,7 +41,7 @@ func (e *execution) checkEarlierStages(ctx context.Context) (stopReason string, 
 			isEarlier[row.ExecutionHeader] = row.TaskID == "" || !strings.Contains(row.ExecutionHeader, ":")
 		}
 	}
-	rollbacks, err := e.groups.findRollbacks(ctx, earlier)
+	rollbacks, err := s.Journal.findRollbacks(ctx, earlier)
 	for _, row := range earlier {
 		if rollbacks[row.ID].MayHaveChangedMembers() {
 			return fmt.Sprintf("%s, an earlier stage of this pipeline, was rolled back; run the pipeline again",
@@ -60,20 +60,20 @@ func (r *rollbackRun) findLaterStages(ctx context.Context) (reasons map[string]s
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := r.groups.Journal.PipelineRollouts(ctx, target.Group, target.PipelineExecutionID)
+	rows, err := r.Journal.PipelineRollouts(ctx, target.Group, target.PipelineExecutionID)
 	if err != nil {
 		return nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
 		return row.StartedAt <= target.StartedAt || row.Verb == runJobVerb
 	})
-	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	rollbacks, err := r.Journal.findRollbacks(ctx, rows)
 	if err != nil {
 		return nil, err
 	}
 	reasons = map[string]string{}
 	for _, row := range slices.Backward(rows) { // Name the last stage, which must be rolled back first.
-		later, err := r.groups.decodeRecord(ctx, row)
+		later, err := r.Journal.decodeRecord(ctx, row)
 		if err != nil {
 			return nil, err
 		}

@@ -32,7 +32,7 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 		if len(openKeys) == 0 {
 			break
 		}
-		earlier, err := r.groups.findRecord(ctx, row.ID)
+		earlier, err := r.Journal.findRecord(ctx, row.ID)
 		if err != nil {
 			return err
 		}
@@ -67,14 +67,14 @@ func (r *rollbackRun) findRolloutsSinceFailures(ctx context.Context) ([]store.Ro
 	error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := r.groups.Journal.RecentRollouts(ctx, r.row.Group, maxRollbackCandidates)
+	rows, err := r.Journal.RecentRollouts(ctx, r.target.row.Group, maxRollbackCandidates)
 	if err != nil {
 		return nil, nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
 		return row.ID == r.RolloutID || row.StartedAt > r.target.row.StartedAt || row.StartedWaveCount == 0
 	})
-	rollbacks, err := r.groups.findRollbacks(ctx, rows)
+	rollbacks, err := r.Journal.findRollbacks(ctx, rows)
 	for ; len(rows) > 0; rows = rows[:len(rows)-1] {
 		if oldest := rows[len(rows)-1]; !rollout.Outcome(oldest.State).Succeeded() &&
 			!rollbacks[oldest.ID].HasUndoneRollout() {
@@ -112,5 +112,5 @@ func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout)
 	m := &r.report.Members[i]
 	m.State, m.HasEarlierFailure = rollback.MemberNotRestored, true
 	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
-		RollbackCommand(r.row.Group, earlier.ID))
+		RollbackCommand(r.target.row.Group, earlier.ID))
 }

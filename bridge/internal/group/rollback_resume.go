@@ -15,18 +15,14 @@ import (
 
 // This file runs the rollbacks that no caller waits for, because the caller or its bridge has stopped.
 
-const (
-	// rollbackPollInterval is how often a bridge looks for such rollbacks.
-	rollbackPollInterval = 3 * time.Second
-	// maxBackgroundRollbacks limits the rollbacks that a bridge runs without a caller.
-	maxBackgroundRollbacks = 32
-)
+// rollbackPollInterval is how often a bridge looks for such rollbacks.
+const rollbackPollInterval = 3 * time.Second
 
 // RunRollbacks starts the automatic rollbacks of stopped and abandoned rollouts, resumes the rollbacks whose owner has
 // stopped, and runs the rollbacks that were requested with NoWait, until ctx is done.
-func (g *Groups) RunRollbacks(ctx context.Context) error {
+func (rs *Restorer) RunRollbacks(ctx context.Context) error {
 	var workers errgroup.Group
-	workers.SetLimit(maxBackgroundRollbacks)
+	workers.Go(func() error { return rs.jobs.Run(ctx) })
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
 	ticker := time.NewTicker(rollbackPollInterval)
 	defer ticker.Stop()
@@ -34,26 +30,17 @@ func (g *Groups) RunRollbacks(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return workers.Wait()
-		case job := <-g.rollbackJobs:
-			if !workers.TryGo(func() error {
-				job.result <- g.runRollbackJob(ctx, job)
-				return nil
-			}) {
-				job.result <- errTooManyRollbacks
-			}
-			continue
 		case <-ticker.C:
 		}
-		ids, err := g.findAbandonedRollbacks(ctx)
+		ids, err := rs.findAbandonedRollbacks(ctx)
 		if err != nil && ctx.Err() == nil {
-			g.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
+			rs.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
 		}
 		for _, id := range ids {
-			if _, found := active.LoadOrStore(id, true); !found && !workers.TryGo(func() error {
+			if _, found := active.LoadOrStore(id, true); !found && rs.jobs.Submit(ctx, func(ctx context.Context) {
 				defer active.Delete(id)
-				g.runAbandonedRollback(ctx, id)
-				return nil
-			}) {
+				rs.runAbandonedRollback(ctx, id)
+			}) != nil {
 				active.Delete(id)
 			}
 		}
@@ -61,13 +48,13 @@ func (g *Groups) RunRollbacks(ctx context.Context) error {
 }
 
 // findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.
-func (g *Groups) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
-	if !g.Accounts.IsComplete() {
+func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
+	if !rs.Directory.IsComplete() {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	abandoned, err := g.Rollbacks.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
+	abandoned, err := rs.Journal.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +63,12 @@ func (g *Groups) findAbandonedRollbacks(ctx context.Context) (ids []string, err 
 			ids = append(ids, report.RolloutID)
 		}
 	}
-	pending, err := g.Rollbacks.PendingRollbacks(ctx, stageWaitTTL)
+	pending, err := rs.Journal.PendingRollbacks(ctx, stageWaitTTL)
 	for _, row := range pending {
 		if needsRollback(row) {
 			ids = append(ids, row.ID)
 		} else {
-			err = errors.Join(err, g.Rollbacks.ClearPendingRollback(ctx, row.ID))
+			err = errors.Join(err, rs.Journal.ClearPendingRollback(ctx, row.ID))
 		}
 	}
 	return ids, err
@@ -93,18 +80,18 @@ func needsRollback(row store.Rollout) bool {
 }
 
 // runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
-func (g *Groups) runAbandonedRollback(ctx context.Context, id string) {
-	target, err := g.findRecord(ctx, id)
+func (rs *Restorer) runAbandonedRollback(ctx context.Context, id string) {
+	target, err := rs.Journal.findRecord(ctx, id)
 	if err == nil && target != nil && len(target.changedMembers()) > 0 {
-		_, err = g.awaitRollback(ctx, rollbackRequest{RollbackOptions: RollbackOptions{RolloutID: id}})
+		_, err = rs.rollBackAutomatically(ctx, id, Progress{})
 	}
 	if err == nil {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 		defer cancel()
-		err = g.Rollbacks.ClearPendingRollback(timeoutCtx, id)
+		err = rs.Journal.ClearPendingRollback(timeoutCtx, id)
 	}
 	if err != nil && ctx.Err() == nil {
-		g.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
+		rs.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
 		_ = backoff.Sleep(ctx, rollbackRetryTimeout) // Delay the next attempt, in case the error is permanent.
 	}
 }

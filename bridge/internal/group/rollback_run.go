@@ -3,13 +3,14 @@ package group
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -33,13 +34,14 @@ const (
 
 // rollbackRun is the in-memory state of a rollback while this bridge runs it.
 type rollbackRun struct {
-	rollbackRequest
+	*rollbackRequest
+	*restorerOptions
 
-	groups *Groups
+	rollbacksByOutcome *prometheus.CounterVec
 	// target is the rollout to roll back. existing is the rollback's earlier row, or nil.
 	target, existing *journalRecord
 	startedAt        time.Time
-	row              store.Rollout
+	lease            *Lease
 	detail           rolloutDetail
 	previousDesired  previousDesiredState
 	laterDesired     laterDesiredChanges
@@ -62,9 +64,10 @@ type rollbackRun struct {
 	leaseStartedAt time.Time
 }
 
-func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target,
+func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, target,
 	existing *journalRecord) *rollbackRun {
-	r := &rollbackRun{rollbackRequest: req, groups: g, target: target, existing: existing, startedAt: time.Now(),
+	r := &rollbackRun{rollbackRequest: req, restorerOptions: &rs.restorerOptions,
+		rollbacksByOutcome: rs.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
 		interrupted: map[string]bool{}, isChanged: map[string]bool{},
 		detail: rolloutDetail{Caller: target.detail.Caller, ClaimedObjects: map[string]string{}},
 		report: rollback.Report{RolloutID: target.row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
@@ -78,11 +81,11 @@ func (g *Groups) newRollbackRun(ctx context.Context, req rollbackRequest, target
 	}
 	r.report.User = r.detail.Caller.Actor()
 	// Leave the pipeline's ID empty, so that later stages do not mistake the rollback for a stage.
-	r.row = store.Rollout{
-		ID: rollbackID(target.row.ID), Owner: rand.Text(), Group: target.row.Group, Verb: store.RollbackVerb,
+	r.lease = rs.Journal.NewLease(store.Rollout{
+		ID: rollbackID(target.row.ID), Group: target.row.Group, Verb: store.RollbackVerb,
 		Target: target.row.Target, User: r.report.User, ExecutionHeader: r.detail.Caller.Execution,
-		Bridge: g.BridgeName, StartedWaveCount: 1, EncryptedCommand: []byte{},
-	}
+		StartedWaveCount: 1, EncryptedCommand: []byte{},
+	})
 	earlier := map[string]rollback.MemberResult{}
 	if existing != nil {
 		for _, m := range existing.summary.Rollback.Members {
@@ -126,7 +129,7 @@ func (r *rollbackRun) forEachPendingMember(fn func(m *rollback.MemberResult)) {
 }
 
 // execute runs the rollback to its end. An error means that the rollback can be resumed.
-func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (*rollback.Report, error) {
+func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	// Look for other rollouts before the claims are committed too, so that a running rollout does not stop the whole
 	// rollback because of the members that the rollback leaves to it.
 	if err := r.checkOtherRollouts(ctx); err != nil {
@@ -159,7 +162,7 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 		defer close(done)
 		r.restoreMembers(workCtx)
 	}()
-	if err := r.keepLease(ctx, done, stop, progress); err != nil {
+	if err := r.keepLease(ctx, done, stop); err != nil {
 		stop(err)
 		timer := time.AfterFunc(suspendTimeout, cancelWrites)
 		defer timer.Stop()
@@ -176,7 +179,7 @@ func (r *rollbackRun) execute(ctx context.Context, progress *rollbackProgress) (
 // member. A member stays pending if ctx ends first.
 func (r *rollbackRun) restoreMembers(ctx context.Context) {
 	var timeout time.Duration
-	if spec := r.groups.findSpec(r.row.Group); spec != nil {
+	if spec := r.Directory.findSpec(r.target.row.Group); spec != nil {
 		timeout = min(spec.Settle, maxRollbackHealthTimeout)
 	}
 	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
@@ -207,12 +210,12 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 	if _, err := r.save(ctx); err != nil {
 		return nil, err
 	}
-	r.groups.previous.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
+	r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
 	level := slog.LevelWarn
 	if r.report.State == rollback.Complete {
 		level = slog.LevelInfo
 	}
-	r.groups.Log.Log(ctx, level, "rollback ended", "group", r.row.Group, "rollout", r.RolloutID,
+	r.Log.Log(ctx, level, "rollback ended", "group", r.target.row.Group, "rollout", r.RolloutID,
 		"outcome", r.report.State, "automatic", r.report.IsAutomatic, "user", r.report.User, "result",
 		r.report.Message())
 	return &r.report, nil

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -73,8 +72,7 @@ func TestAutoRollback_AgreesWithStageResult(t *testing.T) {
 	}
 	runWithAutoRollback(t, "an old plugin's last wave", func(t *testing.T, w *fixture) {
 		w.setBehavior("shop-02", crashingImage)
-		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
-		_, problem := runOn(ctx, w.groups(), applyWeb("2").op(), true)
+		_, problem := runWithOptions(t.Context(), w.groups(), applyWeb("2").op(), fromOldPlugin)
 		expectText(t, problem, "rolled back 3 of 3", "earlier commands of this stage were not rolled back")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
@@ -294,7 +292,7 @@ func TestRollBack_DoesNotStartWaitingWriteAfterFreeze(t *testing.T) {
 			}
 			for range defaultAccountOperations / rollbackShare {
 				others.Go(func() {
-					_, release, err := g.admit(withRollbackCapacity(context.Background()), member)
+					_, release, err := g.pool.RollbackClient("shops").admit(context.Background(), member)
 					must.NoError(t, err)
 					time.Sleep(30 * time.Second)
 					w.freeze("shops")
@@ -304,7 +302,7 @@ func TestRollBack_DoesNotStartWaitingWriteAfterFreeze(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil, "", nil
 		}
-		_, err := g.RollBack(t.Context(), "shops", RollbackOptions{})
+		_, err := g.Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{})
 		must.NoError(t, err)
 		others.Wait()
 		w.expect(t, webKey, "2 1 1", imageField)

@@ -40,9 +40,6 @@ type RollbackStore interface {
 	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 		limit int) ([]store.Rollout, error)
 	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
-
-	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)
-	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
 }
 
 // previousStates encodes previous states, and combines the concurrent writes of all rollouts into batches.
@@ -53,8 +50,8 @@ type previousStates struct {
 	// batchSlot holds a value while a batch is being stored. The next batch fills up in the meantime.
 	batchSlot chan struct{}
 
-	rollbacksByOutcome *prometheus.CounterVec
-	notStored          prometheus.Counter
+	// notStored counts the members whose state could not be stored.
+	notStored prometheus.Counter
 
 	mu   sync.Mutex
 	open *stateBatch
@@ -68,22 +65,15 @@ type stateBatch struct {
 	err   error
 }
 
-func newPreviousStates(opts Options) *previousStates {
+func newPreviousStates(s RollbackStore, encrypter Encrypter, metrics prometheus.Registerer) *previousStates {
 	p := &previousStates{
-		store: opts.Rollbacks, encrypter: opts.Encrypter, codec: rollback.NewCodec(), batchSlot: make(chan struct{}, 1),
-		rollbacksByOutcome: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "fairlead", Subsystem: "bridge", Name: "group_rollbacks_total",
-			Help: "Finished rollbacks, by outcome: complete, or incomplete (a resource was not restored).",
-		}, []string{"outcome"}),
+		store: s, encrypter: encrypter, codec: rollback.NewCodec(), batchSlot: make(chan struct{}, 1),
 		notStored: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead", Subsystem: "bridge", Name: "group_previous_state_failures_total",
 			Help: "Times that the previous state of a cluster could not be read or stored before a rollout changed it.",
 		}),
 	}
-	for _, outcome := range []rollback.State{rollback.Complete, rollback.Incomplete} {
-		p.rollbacksByOutcome.WithLabelValues(string(outcome)) // Initialize to 0, so that the first increase is visible.
-	}
-	opts.Metrics.MustRegister(p.rollbacksByOutcome, p.notStored)
+	metrics.MustRegister(p.notStored)
 	return p
 }
 

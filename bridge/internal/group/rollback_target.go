@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -13,7 +12,7 @@ import (
 
 // This file selects the rollout to roll back, and ends that rollout if it has no owner.
 
-func (r *journalRecord) rejectRollback(reason string) error {
+func rejectRollback(r *journalRecord, reason string) error {
 	return fmt.Errorf("cannot roll back rollout %s (%s %s): %s; %w", r.row.ID, r.row.Verb, r.row.Target, reason,
 		ErrCannotRollBack)
 }
@@ -42,18 +41,19 @@ func (r *journalRecord) changedAnything() bool {
 
 // findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
 // That rollout may already be rolled back, so that repeating a rollback never goes further back.
-func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*journalRecord, error) {
+func (rs *Restorer) findRollbackTarget(ctx context.Context, canView Visibility, group,
+	id string) (*journalRecord, error) {
 	if id != "" {
-		r, err := g.findRecord(ctx, id)
+		r, err := rs.Journal.findRecord(ctx, id)
 		if err == nil && (r == nil || r.row.Group != group || r.row.Verb == store.RollbackVerb ||
-			!CanViewMembers(ctx, r.state.Members)) {
+			!CanViewMembers(canView, r.state.Members)) {
 			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, ErrNoRollout, id)
 		}
 		return r, err
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.RecentRollouts(timeoutCtx, group, maxRollbackCandidates)
+	rows, err := rs.Journal.RecentRollouts(timeoutCtx, group, maxRollbackCandidates)
 	if err != nil {
 		return nil, err
 	}
@@ -61,8 +61,9 @@ func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*jou
 		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
 			continue
 		}
-		if r, err := g.findRecord(ctx, row.ID); err != nil || r != nil && (r.isRunning() || r.changedAnything()) {
-			if err == nil && !CanViewMembers(ctx, r.state.Members) {
+		if r, err := rs.Journal.findRecord(ctx, row.ID); err != nil || r != nil &&
+			(r.isRunning() || r.changedAnything()) {
+			if err == nil && !CanViewMembers(canView, r.state.Members) {
 				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
 					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
 			}
@@ -73,19 +74,21 @@ func (g *Groups) findRollbackTarget(ctx context.Context, group, id string) (*jou
 }
 
 // endAbandonedRollout marks a rollout without an owner as stopped, so that it cannot be resumed after its rollback.
-func (g *Groups) endAbandonedRollout(ctx context.Context, r *journalRecord) error {
+func (s *Supervisor) endAbandonedRollout(ctx context.Context, r *journalRecord) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	owner := rand.Text()
-	owned, err := g.Journal.TakeOverRollout(ctx, r.row.ID, r.row.Owner, owner, g.BridgeName, stateInterrupted)
-	if err != nil || !owned {
+	lease := s.Journal.NewLease(r.row)
+	err := lease.TakeOver(ctx, r.row.Owner, stateInterrupted)
+	if lease.IsLost() {
+		return nil
+	} else if err != nil {
 		return err
 	}
-	if r, err = g.findRecord(ctx, r.row.ID); err != nil || r == nil {
+	if r, err = s.Journal.findRecord(ctx, r.row.ID); err != nil || r == nil {
 		return err
 	}
-	if r.row.Owner = owner; r.isAwaitedByStage() {
-		return g.stopAwaitedRollout(ctx, r, cmp.Or(r.row.StopReason, fmt.Sprintf("Orca stopped waiting while %s was "+
+	if r.row.Owner = lease.Row.Owner; r.isAwaitedByStage() {
+		return s.stopAwaitedRollout(ctx, r, cmp.Or(r.row.StopReason, fmt.Sprintf("Orca stopped waiting while %s was "+
 			"not healthy; the stage timed out, or the pipeline was canceled or paused", r.summary.AwaitedObjects[0])))
 	}
 	r.state.Outcome, r.state.Stopping, r.state.Reason = rollout.Stopped, false, interruptedReason
@@ -95,5 +98,5 @@ func (g *Groups) endAbandonedRollout(ctx context.Context, r *journalRecord) erro
 			r.state.Members[i].Reason = "outcome unknown: the bridge stopped during the change"
 		}
 	}
-	return g.saveRecord(ctx, r)
+	return s.Journal.saveRecord(ctx, r)
 }

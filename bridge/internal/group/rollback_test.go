@@ -24,7 +24,8 @@ const settingsKey = "configmap/n/settings"
 func (w *fixture) rollBack(t *testing.T, opts RollbackOptions) string {
 	t.Helper()
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
-	status, err := w.groups().RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), "shops", opts)
+	status, err := w.groups().Restorer.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), nil, "shops",
+		opts)
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -77,8 +78,8 @@ func (w *fixture) runRollbacks(t *testing.T, d time.Duration) {
 	defer cancel()
 	g := w.groups()
 	var tasks sync.WaitGroup
-	tasks.Go(func() { must.NoError(t, g.RunCleanup(ctx)) })
-	must.NoError(t, g.RunRollbacks(ctx))
+	tasks.Go(func() { must.NoError(t, g.Supervisor.RunCleanup(ctx)) })
+	must.NoError(t, g.Restorer.RunRollbacks(ctx))
 	tasks.Wait()
 }
 
@@ -95,7 +96,7 @@ func TestAutoRollback_RestoresChangedMembers(t *testing.T) {
 		if got := toJSON(w.desired[[2]string{"shops", webKey}]); got != desired {
 			t.Errorf("the desired state is %s, want %s", got, desired)
 		}
-		list, err := w.groups().Rollouts(t.Context(), "shops", "", 10)
+		list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", "", 10)
 		must.NoError(t, err)
 		if len(list) != 2 || list[0].ID != s.id || list[0].Rollback.State != rollback.Complete ||
 			list[0].Rollback.User != "ada" || list[1].Rollback != nil {
@@ -325,7 +326,8 @@ func TestAutoRollback_RetryAppliesPatchOnce(t *testing.T) {
 
 func TestRollBack_RejectsMissingState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		if _, err := w.groups().RollBack(t.Context(), "shops", RollbackOptions{}); !errors.Is(err, ErrNoRollout) {
+		if _, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{}); !errors.Is(err,
+			ErrNoRollout) {
 			t.Errorf("got %v, want ErrNoRollout", err)
 		}
 		first, second := deploy(applyWeb("1")), deploy(applyWeb("2"))

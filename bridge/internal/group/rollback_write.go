@@ -17,9 +17,9 @@ const restoreTimeout = 3 * time.Minute
 
 // writeIfAllowed waits for capacity, and then calls write if the rollback may still change the object. In the other
 // order, the rollback could be stopped or lose its lease during the wait. A stop does not cancel the context of write.
-func (r memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
+func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 	write func(context.Context) memberResult) memberResult {
-	_, release, err := r.groups.admit(ctx, r.result.Name)
+	admitted, release, err := r.client.admit(ctx, r.result.Name)
 	if err != nil {
 		return memberResult{err: err}
 	}
@@ -30,11 +30,13 @@ func (r memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 	if reason := r.accessProblem(ctx, c); reason != "" {
 		return memberResult{err: errors.New(reason)}
 	}
-	return write(context.WithValue(r.writeCtx, admittedKey{}, r.result.Name))
+	defer func(original Client) { r.client = original }(r.client)
+	r.client = admitted
+	return write(r.writeCtx)
 }
 
 // applyDecision sends the writes of a decision, and returns the first failure.
-func (r memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
+func (r *memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
 	live plan.Object, deletion *deletion) (result memberResult) {
 	dependents := successResult(r.result.Name)
 	switch d.Action {
@@ -79,17 +81,17 @@ func (r memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d 
 }
 
 // sendWrite does not wait for a disconnected agent, because the rollback may be stopped in the meantime.
-func (r memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) memberResult {
+func (r *memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) memberResult {
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	if op.Caller = callerOf(ctx); dryRun {
-		op = plan.AsDryRun(op)
+		return r.client.Read(ctx, r.result.Name, plan.AsDryRun(op))
 	}
-	return r.groups.runOnMember(ctx, r.result.Name, op, !dryRun)
+	return r.client.Write(ctx, r.result.Name, op, "")
 }
 
 // sendFollowUpWrite sends a write that completes an earlier write of the same object. It waits for the agent.
-func (r memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) memberResult {
+func (r *memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) memberResult {
 	return retryWhileDisconnected(ctx, time.Now().Add(reconnectTimeout), func() memberResult {
 		return r.sendWrite(ctx, op, false)
 	})
@@ -97,7 +99,7 @@ func (r memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operat
 
 // patchRemainingFields patches the fields that a create or a server-side apply could not restore. result is the result
 // of that write.
-func (r memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Change, d rollback.Decision,
+func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Change, d rollback.Decision,
 	result memberResult) memberResult {
 	written, err := result.decodeObject()
 	if err != nil {

@@ -81,7 +81,7 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 				w.restrict(i, member)
 			}
 			c.want.Name = "shops"
-			group, _ := w.groups().Find(t.Context(), "shops")
+			group, _ := w.groups().Directory.Find(t.Context(), "shops")
 			if diff := cmp.Diff(c.want, group.Declaration, protocmp.Transform()); diff != "" {
 				t.Errorf("group definition (-want +got):\n%s", diff)
 			}
@@ -93,7 +93,7 @@ func TestGroupDefinition_ListsOnlyAllowedNamespaces(t *testing.T) {
 	w := newFixture(2)
 	w.accounts[0].ClusterInfo = &linkv1.Facts{Namespaces: []string{"kube-system", "shop"}}
 	w.restrict(1, &linkv1.Account{OmitNamespaces: []string{"kube-system"}})
-	group, _ := w.groups().Find(t.Context(), "shops")
+	group, _ := w.groups().Directory.Find(t.Context(), "shops")
 	if got := group.ClusterInfo.GetNamespaces(); !slices.Equal(got, []string{"shop"}) {
 		t.Errorf("namespaces = %v, want [shop]", got)
 	}
@@ -116,12 +116,12 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 		w.restrict(1, c.second)
 		w.restrict(2, c.first) // A later allow list must not replace the empty intersection.
 		g := w.groups()
-		accounts, _ := g.List()
-		if _, found := g.Find(t.Context(), "shops"); found || len(accounts) != 3 {
+		accounts, _ := g.Directory.List()
+		if _, found := g.Directory.Find(t.Context(), "shops"); found || len(accounts) != 3 {
 			t.Errorf("%v and %v: the group is not hidden", c.first, c.second)
 		}
 		want := fmt.Sprintf(`group "shops": account "shop-01" has no %s in common with the other members`, c.noun)
-		if got := strings.Join(g.Problems(), "\n"); !strings.Contains(got, want) {
+		if got := strings.Join(g.Inspector.Problems(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("problems = %q, want %q", got, want)
 		}
 	}
@@ -284,7 +284,7 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 			return nil, "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
-			got, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, dryRun)
+			got, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", []string{"shop-01"}, dryRun)
 			must.NoError(t, err)
 			if diff := cmp.Diff(want, got.Accounts); diff != "" {
 				t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)
@@ -328,7 +328,7 @@ func TestValidateScope_CoversEverySpellingOfKind(t *testing.T) {
 				must.NoError(t, err)
 				p, err := plan.New([]*linkv1.Operation{op}, "", nil)
 				must.NoError(t, err)
-				err = g.validateScope(t.Context(), "shop-00", p)
+				err = g.Directory.validateScope(t.Context(), "shop-00", p)
 				if (err == nil) != slices.Contains(strings.Fields(c.allowed), kind) {
 					t.Errorf("kinds %q, omitKinds %q: %s: got error %v", c.kinds, c.omitKinds, command, err)
 					break

@@ -46,7 +46,7 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				t.Fatalf("the journal has %d changes, want 1", len(w.journal))
 			}
 			for id, change := range w.journal {
-				outputs, err := w.groups().decryptOutputs(change.Rollout)
+				outputs, err := w.groups().journal.decryptOutputs(change.Rollout)
 				must.NoError(t, err)
 				stored := change.Plan + string(change.EncryptedDetail)
 				if !c.failDryRun {
@@ -55,7 +55,7 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				if strings.Contains(stored, secretValue) {
 					t.Errorf("the journal holds the value: %s", stored)
 				}
-				list, err := w.groups().Rollouts(t.Context(), "shops", id, 1)
+				list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", id, 1)
 				must.NoError(t, err)
 				if reason := list[0].Members[1].Reason; !strings.HasPrefix(reason, "Invalid ") {
 					t.Errorf("the failed member has the problem %q, want its status reason", reason)
@@ -85,8 +85,8 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 			return nil, "", nil
 		}
 		var resume string
-		ctx = call.WithResumption(ctx, call.Resumption{SendToken: func(id string) { resume = id }})
-		runOn(ctx, b.groups(), applySecret, true)
+		runWithOptions(ctx, b.groups(), applySecret,
+			resumable(call.Resumption{SendToken: func(id string) { resume = id }}))
 		// A second failure exceeds the limit only if the first failure still counts.
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetApply() != nil && member == "shop-29" {
@@ -115,7 +115,7 @@ func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
 			return serverError("Forbidden", "a webhook denied "+secretValue), "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
 			if text := fmt.Sprint(result); err != nil || strings.Contains(text, secretValue) ||
 				!strings.Contains(text, "Forbidden") {
 				t.Errorf("dry run %t: %s, %v", dryRun, text, err)

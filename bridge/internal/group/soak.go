@@ -8,7 +8,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
@@ -29,14 +28,14 @@ type soakedObject struct {
 	Restarts map[string]int64 `json:"restarts,omitzero"`
 
 	// readyPodUIDs is the set of pods that were ready when a soak last listed the pods of the healthy workload.
-	readyPodUIDs map[string]bool
-	podsListedAt time.Time
+	readyPodUIDs map[string]bool `json:"-"`
+	podsListedAt time.Time       `json:"-"`
 	// healthyVersion is the resourceVersion at the end of the previous check, if that check succeeded.
-	healthyVersion string
+	healthyVersion string `json:"-"`
 }
 
 // withHealthyState returns s with the pod counts of a healthy object.
-func (s soakedObject) withHealthyState(live plan.Object) soakedObject {
+func withHealthyState(s soakedObject, live plan.Object) soakedObject {
 	ready, desired := countPods(live)
 	s.DesiredPods = desired
 	if live.Ref().IsController() || ready > 0 {
@@ -46,7 +45,7 @@ func (s soakedObject) withHealthyState(live plan.Object) soakedObject {
 }
 
 // isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
-func (s soakedObject) isOnlyScaling(live plan.Object) bool {
+func isOnlyScaling(s soakedObject, live plan.Object) bool {
 	ready, desired := countPods(live)
 	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
 }
@@ -59,14 +58,13 @@ func (s soakedObject) restartCount() (sum uint64) {
 }
 
 // soakMember checks that the awaited objects of a member are healthy during all of a.Duration.
-func (e *execution) soakMember(ctx context.Context, a rollout.SoakCheck) rollout.Result {
-	p := e.plans[a.Member]
+func (c *healthChecker) soakMember(ctx context.Context, a rollout.SoakCheck) rollout.Result {
+	p := c.plan
 	if p.planningFailed() {
 		return rollout.Result{Problem: p.problem}
 	}
-	c := &healthChecker{execution: e, memberName: a.Member, detail: e.memberDetail(a.Member)}
-	defer e.setMemberDetail(a.Member, c.detail)
-	readCtx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), a.Duration+readTimeout)
+	c.client = c.client.WithRepeatedReads()
+	readCtx, cancel := context.WithTimeout(ctx, a.Duration+readTimeout)
 	defer cancel()
 	c.steps = slices.DeleteFunc(c.selectSteps(readCtx, p.Steps), func(s checkedStep) bool {
 		return c.detail.Objects[s.Ref.Key()].RanToCompletion
@@ -77,7 +75,7 @@ func (e *execution) soakMember(ctx context.Context, a rollout.SoakCheck) rollout
 	case result.Code == rollout.Unknown:
 		_ = backoff.Sleep(ctx, retryInterval-time.Since(start)) // Avoid a busy loop if reads fail immediately.
 	case result.Code != rollout.Success && ctx.Err() == nil:
-		e.groups.metrics.soakFailures.Inc()
+		c.onSoakFailure()
 		result.Problem = result.WithPrefix("failed during the soak: ")
 	}
 	return result
@@ -117,7 +115,8 @@ func (c *healthChecker) watchObjects(ctx context.Context, steps []plan.Step, end
 	var wg sync.WaitGroup
 	for i, step := range steps {
 		// Give each goroutine its own copy of the member's detail, which a read modifies.
-		checkers[i] = healthChecker{execution: c.execution, memberName: c.memberName, detail: c.detail.clone()}
+		checkers[i] = *c
+		checkers[i].detail = c.detail.clone()
 		wg.Go(func() { results[i] = checkers[i].soakObject(ctx, step, time.Until(end), isLast) })
 	}
 	wg.Wait()
@@ -184,7 +183,7 @@ func (c *healthChecker) assessSoakStatus(ctx context.Context, key string, o obje
 	if pods != nil {
 		needed = min(needed, countRemainingPods(s.readyPodUIDs, pods))
 	}
-	if s.isOnlyScaling(o.live) || s.ReadyPods != nil && ready >= min(*s.ReadyPods, needed) {
+	if isOnlyScaling(s, o.live) || s.ReadyPods != nil && ready >= min(*s.ReadyPods, needed) {
 		return unknownHealth(o.problem)
 	}
 	return rollout.Result{Problem: o.problem}

@@ -150,8 +150,8 @@ func (c *healthChecker) listPods(ctx context.Context, workload plan.Object) (pod
 		return nil, successResult(c.memberName)
 	}
 	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector}
-	a = c.groups.runOnMember(ctx, c.memberName,
-		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: callerOf(ctx)}, false)
+	a = c.client.Read(ctx, c.memberName,
+		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: callerOf(ctx)})
 	if !a.ok() {
 		return nil, a
 	}

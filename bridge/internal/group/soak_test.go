@@ -3,15 +3,16 @@ package group
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -89,14 +90,18 @@ func TestSoak_FailsMemberThatIsBrieflyUnhealthy(t *testing.T) {
 			w.specs[0].Waves = c.waves
 			time.AfterFunc(22*time.Second, func() { w.setBehavior(c.member, crashingImage) })
 			time.AfterFunc(22*time.Second+time.Millisecond, func() { w.setBehavior(c.member, "") })
-			g := w.groups()
+			metrics := prometheus.NewRegistry()
+			g := (&fakeBridge{fixture: w}).groupsWithMetrics(metrics)
 			result, err := deploy(applyWeb("1")).call(t.Context(), g)
 			must.NoError(t, err)
 			expectText(t, result.GetError(), c.member+": failed during the soak: deployment web: 0 of 2 pods are")
 			w.expect(t, webKey, c.images, imageField)
-			var counter dto.Metric
-			must.NoError(t, g.metrics.soakFailures.Write(&counter))
-			if got := counter.GetCounter().GetValue(); got != 1 {
+			families, err := metrics.Gather()
+			must.NoError(t, err)
+			i := slices.IndexFunc(families, func(f *dto.MetricFamily) bool {
+				return f.GetName() == "fairlead_bridge_group_soak_failures_total"
+			})
+			if got := families[i].GetMetric()[0].GetCounter().GetValue(); got != 1 {
 				t.Errorf("counted %v soak failures, want 1", got)
 			}
 		})
@@ -218,7 +223,7 @@ func TestSoak_ReadsObjectsBeyondWatchLimit(t *testing.T) {
 func TestSoak_CanBeStopped(t *testing.T) {
 	for want, stop := range map[string]func(*testing.T, *fixture, *stage){
 		"aborted by ada": func(t *testing.T, w *fixture, _ *stage) {
-			_, err := w.groups().Abort(t.Context(), "shops", "", "ada")
+			_, err := w.groups().Supervisor.Abort(t.Context(), "shops", "", "ada")
 			must.NoError(t, err)
 		},
 		"the group is frozen":       func(_ *testing.T, w *fixture, _ *stage) { w.freeze("shops") },
@@ -283,8 +288,7 @@ func TestSoak_ChecksLastWaveForOlderPlugin(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves = []groupspec.Wave{{Share: 1, Soak: time.Minute}}
 		time.AfterFunc(20*time.Second, func() { w.setBehavior("shop-02", crashingImage) })
-		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
-		_, problem := runOn(ctx, w.groups(), applyWeb("1").op(), true)
+		_, problem := runWithOptions(t.Context(), w.groups(), applyWeb("1").op(), fromOldPlugin)
 		expectText(t, problem, "shop-02: failed during the soak")
 	})
 }

@@ -37,19 +37,19 @@ const stagePollTTL = 30 * time.Second
 type stageWait struct {
 	*journalRecord
 
-	groups *Groups
-	ref    plan.Ref
+	supervisor *Supervisor
+	ref        plan.Ref
 }
 
 // findStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded.
-func (g *Groups) findStageWait(ctx context.Context, group string, get *linkv1.Get) (w *stageWait, err error) {
+func (s *Supervisor) findStageWait(ctx context.Context, group string, get *linkv1.Get) (w *stageWait, err error) {
 	stage, task := splitExecutionHeader(call.CallerOf(ctx).Execution)
 	if task == 0 {
 		return w, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	rows, err := g.Journal.PipelineRollouts(ctx, group, pipelineID(stage))
+	rows, err := s.Journal.PipelineRollouts(ctx, group, pipelineID(stage))
 	for _, row := range rows {
 		rolloutStage, rolloutTask := splitExecutionHeader(row.ExecutionHeader)
 		if rolloutStage != stage {
@@ -58,9 +58,9 @@ func (g *Groups) findStageWait(ctx context.Context, group string, get *linkv1.Ge
 		if task <= rolloutTask { // The stage was restarted, and has not deployed again yet.
 			break
 		}
-		r, err := g.findRecord(ctx, row.ID)
+		r, err := s.Journal.findRecord(ctx, row.ID)
 		if r != nil && (r.isAwaitedByStage() || r.state.Outcome.Succeeded() && r.row.HeartbeatAge < stageWaitTTL) {
-			w = &stageWait{journalRecord: r, groups: g,
+			w = &stageWait{journalRecord: r, supervisor: s,
 				ref: plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}}
 		}
 		return w, err
@@ -123,9 +123,9 @@ func (w *stageWait) failedHealth(cause *clouddriverv1.Health) *clouddriverv1.Hea
 		LogLines: cause.GetLogLines()}
 }
 
-// record stores what the members' readings mean for the rollout, and returns the health to report. There are no
+// observe stores what the members' readings mean for the rollout, and returns the health to report. There are no
 // readings if the read has failed, which Orca retries.
-func (w *stageWait) record(ctx context.Context, readings []healthcheck.Reading,
+func (w *stageWait) observe(ctx context.Context, readings []healthcheck.Reading,
 	report *clouddriverv1.Health) (*clouddriverv1.Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
@@ -145,7 +145,7 @@ func (w *stageWait) record(ctx context.Context, readings []healthcheck.Reading,
 				w.state.Members[i].Phase, w.state.Members[i].Problem = rollout.Failed, problemf("%s: %s", w.ref, reason)
 			}
 		}
-		err := w.groups.stopAwaitedRollout(ctx, w.journalRecord, w.row.StopReason)
+		err := w.supervisor.stopAwaitedRollout(ctx, w.journalRecord, w.row.StopReason)
 		return w.failedHealth(report), err
 	case w.isAwaitedByStage():
 		w.state.Outcome = rollout.Running
@@ -156,7 +156,7 @@ func (w *stageWait) record(ctx context.Context, readings []healthcheck.Reading,
 	if isPending && report != nil && report.GetState() != clouddriverv1.Health_STATE_FAILED {
 		report.State = clouddriverv1.Health_STATE_PROGRESSING // Only another poll can complete the rollout.
 	}
-	return report, w.groups.saveRecord(ctx, w.journalRecord)
+	return report, w.supervisor.Journal.saveRecord(ctx, w.journalRecord)
 }
 
 // assess returns the members that fail the stage, and reports whether Orca keeps waiting for the rollout's change. The
@@ -193,23 +193,23 @@ func (w *stageWait) assess(readings []healthcheck.Reading) (failures map[string]
 }
 
 // stopAwaitedRollout stops a rollout that had succeeded. RunRollbacks then starts its automatic rollback.
-func (g *Groups) stopAwaitedRollout(ctx context.Context, r *journalRecord, reason string) error {
+func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journalRecord, reason string) error {
 	// A sync must not spread the release. Leave the manifests that a later rollout has stored.
 	for key := range r.detail.ClaimedObjects {
-		last, err := g.Journal.RolloutsOfObject(ctx, r.row.Group, key, 1)
+		last, err := s.Journal.RolloutsOfObject(ctx, r.row.Group, key, 1)
 		if len(last) > 0 && last[0].ID == r.row.ID && r.detail.ObjectsMarkedOutdated {
-			err = g.DesiredState.MarkGroupObjectStale(ctx, r.row.Group, key)
+			err = s.DesiredState.MarkGroupObjectStale(ctx, r.row.Group, key)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	r.state.Outcome, r.state.Reason = rollout.Stopped, reason
-	if err := g.saveRecord(ctx, r); err != nil {
+	if err := s.Journal.saveRecord(ctx, r); err != nil {
 		return err
 	}
-	g.metrics.recordOutcome(rollout.Stopped)
-	g.Log.Warn("rollout stopped after its last wave, because its stage did not succeed", "group", r.row.Group,
+	s.recordOutcome(rollout.Stopped)
+	s.Log.Warn("rollout stopped after its last wave, because its stage did not succeed", "group", r.row.Group,
 		"rollout", r.row.ID, "reason", r.summary.Error)
 	return nil
 }

@@ -22,8 +22,8 @@ func runAfterRollout(t *testing.T, name string, test func(t *testing.T, w *fixtu
 	runWithFixture(t, name, func(t *testing.T, w *fixture) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = w.groups().RunRollbacks(ctx) }()
-		go func() { _ = w.groups().RunCleanup(ctx) }()
+		go func() { _ = w.groups().Restorer.RunRollbacks(ctx) }()
+		go func() { _ = w.groups().Supervisor.RunCleanup(ctx) }()
 		w.specs[0].AutoRollback = true
 		w.kubectl("*", applyWeb("0"))
 		s := deploy(applyCommand(configMap("a", "1")), applyWeb("1"))
@@ -37,8 +37,8 @@ func runAfterRollout(t *testing.T, name string, test func(t *testing.T, w *fixtu
 // pollAs reads the status of an object for a task of Orca.
 func (w *fixture) pollAs(t *testing.T, execution, object string) *clouddriverv1.Health {
 	t.Helper()
-	_, health, err := w.groups().CheckHealth(call.WithCaller(t.Context(), call.Caller{Execution: execution}), "shops",
-		inNamespace("-o json get "+object).op(), 0, io.Discard)
+	_, health, err := w.groups().Reader.CheckHealth(call.WithCaller(t.Context(), call.Caller{Execution: execution}),
+		"shops", inNamespace("-o json get "+object).op(), 0, io.Discard)
 	must.NoError(t, err)
 	return health
 }
@@ -71,7 +71,7 @@ func TestStageWait_RollsBackWhenStageFails(t *testing.T) {
 		"aborted by ada": func(t *testing.T, w *fixture) {
 			w.setBehavior("shop-01", crashingImage)
 			w.pollAs(t, waitTask, "deployment web")
-			_, err := w.groups().Abort(t.Context(), "shops", "", "ada")
+			_, err := w.groups().Supervisor.Abort(t.Context(), "shops", "", "ada")
 			must.NoError(t, err)
 		},
 		"shop-01: deployment web: a container restarted": func(t *testing.T, w *fixture) {
@@ -151,7 +151,7 @@ func TestStageWait_ReadsDefaultNamespaceOfEachMember(t *testing.T) {
 		w.mustRollOut(t, deploy(applyCommand(manifest)).inPipeline("pipeline:stage:3"))
 		w.setBehavior("shop-01", crashingImage)
 		ctx := call.WithCaller(t.Context(), call.Caller{Execution: waitTask})
-		_, health, err := w.groups().CheckHealth(ctx, "shops", inNamespace("-o json get deployment web").op(),
+		_, health, err := w.groups().Reader.CheckHealth(ctx, "shops", inNamespace("-o json get deployment web").op(),
 			5*time.Second, io.Discard)
 		must.NoError(t, err)
 		expectText(t, health.GetReason(), "shop-01")

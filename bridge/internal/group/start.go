@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,37 +16,53 @@ import (
 
 // This file selects the members of a new rollout, or loads an existing rollout from the journal.
 
-func (g *Groups) newExecution(ctx context.Context, r rolloutRequest) *execution {
-	caller := call.CallerOf(ctx)
-	return &execution{
-		rolloutRequest: r, groups: g, agentDeadline: g.agentDeadline(r.spec), failedObjectByMember: map[string]string{},
-		journalRow: store.Rollout{
-			ID: r.id, Owner: rand.Text(), Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
+// coordinator takes one rollout through its phases.
+type coordinator struct {
+	*execution
+
+	deployer  *Deployer
+	client    Client
+	preflight *preflight
+	saver     *saver
+	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
+	saveFailed bool
+}
+
+func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordinator {
+	caller, client := call.CallerOf(ctx), d.Pool.Client(r.spec.Name).WithSharedDecoder()
+	e := &execution{
+		rolloutRequest: r, deployOptions: &d.deployOptions, failedObjectByMember: map[string]string{},
+		lease: d.Journal.NewLease(store.Rollout{
+			ID: r.id, Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
 			ExecutionHeader: caller.Execution, PipelineExecutionID: pipelineID(caller.Execution), TaskID: r.taskID,
-			Bridge: g.BridgeName,
-		},
+		}),
 		detail: rolloutDetail{
 			ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{}, Members: map[string]*memberDetail{},
 			Values: r.values, AutoRollback: r.spec.AutoRollback, Caller: caller,
 		},
 	}
+	return &coordinator{execution: e, deployer: d, client: client, saver: &saver{execution: e, load: &d.load},
+		preflight: &preflight{execution: e, client: client, agentDeadline: d.Pool.agentDeadline(r.spec),
+			revisions: newRevisionFinder(e)}}
 }
 
 // run resumes an existing rollout, or starts a new one if existing is nil.
-func (e *execution) run(ctx context.Context, existing *journalRecord) (executionResult, error) {
+func (c *coordinator) run(ctx context.Context, existing *journalRecord) (executionResult, error) {
 	if existing != nil {
-		return e.resume(ctx, existing)
+		return c.resume(ctx, existing)
 	}
-	return e.start(ctx)
+	return c.start(ctx)
 }
 
 // start runs a new rollout. It returns an error if the journal is unavailable, or if the rollout was suspended and can
 // be resumed.
-func (e *execution) start(ctx context.Context) (executionResult, error) {
-	if replan, err := e.loadHistory(ctx); err != nil || replan {
-		return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: e.members}}, err
+func (c *coordinator) start(ctx context.Context) (executionResult, error) {
+	history := &historyLookup{execution: c.execution}
+	if replan, err := history.loadHistory(ctx); err != nil || replan {
+		return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.members}}, err
 	}
-	members, notes, err := e.selectMembers(ctx)
+	c.preflight.previousAttempt = history.previousAttempt
+	members, notes, err := c.selectMembers(ctx, history)
 	if err != nil {
 		return executionResult{}, err
 	}
@@ -55,54 +70,55 @@ func (e *execution) start(ctx context.Context) (executionResult, error) {
 		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
 	}
 	for _, note := range notes {
-		e.reportProgressLine(note)
+		c.reportProgressLine(note)
 	}
 	// Record the objects that the rollout changes (its claims) now, so that the journal lists them even if the rollout
 	// is rejected before its dry run.
 	for _, member := range members {
-		e.recordClaims(member.Name, e.memberDetail(member.Name))
+		c.recordClaims(member.Name, c.memberDetail(member.Name))
 	}
-	m := e.newMachine(ctx, members)
-	if reason := e.groups.stopReason(ctx, e.spec.Name, nil, true); reason != "" {
+	m := c.newMachine(ctx, members)
+	if reason := c.Guard.stopReason(ctx, c.spec.Name, nil, true); reason != "" {
 		m.Stop(reason)
 	}
-	return e.runToEnd(ctx, m)
+	return c.runToEnd(ctx, m)
 }
 
 // runToEnd runs the state machine, and then the automatic rollback if the rollout has stopped.
-func (e *execution) runToEnd(ctx context.Context, m *rollout.Machine) (executionResult, error) {
-	res, err := e.runStateMachine(ctx, m)
+func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	res, err := c.runStateMachine(ctx, m)
 	if err != nil {
 		return res, err
 	}
-	return e.rollBackIfStopped(ctx, res)
+	return c.rollBackIfStopped(ctx, res)
 }
 
 // selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
 // returns no members if there is nothing to do.
-func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member, notes []string, err error) {
-	candidates := e.members
-	if e.undoableChanges != nil {
-		if candidates, err = e.membersToUndo(ctx); err != nil {
+func (c *coordinator) selectMembers(ctx context.Context,
+	history *historyLookup) (members []rollout.Member, notes []string, err error) {
+	candidates := c.members
+	if history.undoableChanges != nil {
+		if candidates, err = history.membersToUndo(ctx, c.client, c.preflight.agentDeadline); err != nil {
 			return nil, nil, err
 		}
 		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
-			len(candidates), len(e.members))
+			len(candidates), len(c.members))
 		if len(candidates) == 0 {
 			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
 				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
 		}
-		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.spec.Name,
-			e.target, note))
+		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", c.spec.Name,
+			c.target, note))
 	}
-	active, idle, outOfScope := 0, 0, e.scopeViolations(ctx)
+	active, idle, outOfScope := 0, 0, c.scopeViolations(ctx)
 	for _, name := range candidates {
-		p := e.plans[name]
+		p := c.plans[name]
 		if !p.planningFailed() && len(p.Steps) == 0 {
 			idle++
 			continue
 		}
-		if !p.disconnected || !e.spec.SkipAbsent {
+		if !p.disconnected || !c.spec.SkipAbsent {
 			active++
 		}
 		member := rollout.Member{Name: name, Phase: rollout.Pending}
@@ -111,13 +127,13 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 		}
 		members = append(members, member)
 	}
-	if active == 0 && (idle > 0 || len(candidates) == 0 && len(e.members) > 0) {
+	if active == 0 && (idle > 0 || len(candidates) == 0 && len(c.members) > 0) {
 		return nil, notes, nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.earlierStages.excludedMembers)) {
-		e.excludedMembers = append(e.excludedMembers, name)
+	for _, name := range slices.Sorted(maps.Keys(c.earlierStages.excludedMembers)) {
+		c.saver.excludedMembers = append(c.saver.excludedMembers, name)
 		members = append(members, rollout.Member{
-			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlierStages.excludedMembers[name]},
+			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: c.earlierStages.excludedMembers[name]},
 		})
 	}
 	return members, notes, nil
@@ -126,21 +142,22 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 // membersToUndo returns the members that still run a pod template from an incomplete rollout. A member that was already
 // repaired is skipped, because an undo would restore the bad template. A member that cannot be read is included, so
 // that the dry run reports the error.
-func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
-	keep := make([]bool, len(e.members))
-	forEachMember(e.members, func(i int, member string) {
-		changes := e.undoableChanges[member]
+func (h *historyLookup) membersToUndo(ctx context.Context, client Client,
+	agentDeadline time.Time) (members []string, err error) {
+	keep := make([]bool, len(h.members))
+	forEachMember(h.members, func(i int, member string) {
+		changes := h.undoableChanges[member]
 		if len(changes) == 0 {
 			return
 		}
-		live, a := e.groups.getObjectWithRetry(ctx, e.agentDeadline, member, changes[0].Ref)
+		live, a := client.getObjectWithRetry(ctx, agentDeadline, member, changes[0].Ref)
 		template := live.Fingerprint().PodTemplateHash
 		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t trackedObject) bool {
 			return t.FingerprintAfter == nil && template != t.FingerprintBefore.PodTemplateHash ||
 				t.FingerprintAfter != nil && template == t.FingerprintAfter.PodTemplateHash
 		})
 	})
-	for i, member := range e.members {
+	for i, member := range h.members {
 		if keep[i] {
 			members = append(members, member)
 		}
@@ -150,11 +167,11 @@ func (e *execution) membersToUndo(ctx context.Context) (members []string, err er
 
 // scopeViolations returns an error for each member whose namespace or kind restrictions do not allow its plan. It also
 // checks disconnected members.
-func (e *execution) scopeViolations(ctx context.Context) map[string]error {
+func (c *coordinator) scopeViolations(ctx context.Context) map[string]error {
 	rejected := map[string]error{}
-	for _, member := range e.members {
-		if p := e.plans[member]; !p.planningFailed() {
-			if err := e.groups.validateScope(ctx, member, p.Plan); err != nil {
+	for _, member := range c.members {
+		if p := c.plans[member]; !p.planningFailed() {
+			if err := c.Directory.validateScope(ctx, member, p.Plan); err != nil {
 				rejected[member] = err
 			}
 		}
@@ -167,8 +184,8 @@ func (e *execution) scopeViolations(ctx context.Context) map[string]error {
 // The bridge cannot rely on Clouddriver for this check. Clouddriver validates only namespaces
 // (KubernetesValidationUtil, 2026.2), its copy of the group's definition can be out of date, and it is not involved in
 // a sync.
-func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan) error {
-	account, found := g.Accounts.Find(ctx, member)
+func (d *Directory) validateScope(ctx context.Context, member string, p *plan.Plan) error {
+	account, found := d.Accounts.Find(ctx, member)
 	if !found {
 		return errors.New("cannot check the account's namespace and kind restrictions: account not found")
 	}
@@ -191,29 +208,20 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 	return nil
 }
 
-// recordClaims stores the detail of a member. It also adds the objects that the member's plan changes to the rollout's
-// claims (see plan.Plan.ClaimedObjects).
-func (e *execution) recordClaims(member string, detail *memberDetail) {
-	e.setMemberDetail(member, detail)
-	p := e.plans[member]
-	if p.planningFailed() {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for key, digest := range p.ClaimedObjects {
-		plan.AddClaim(e.detail.ClaimedObjects, key, digest)
-		if t, found := detail.Objects[key]; found {
-			plan.AddClaim(e.detail.ClaimedObjects, t.Ref.Key(), digest)
-		}
-	}
+// Guard decides whether a group may change its members now.
+type Guard struct {
+	Directory *Directory
+	Breaker   *CircuitBreaker
+	// DescribeFreeze describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It
+	// returns "" if there is none.
+	DescribeFreeze func(name string) string
 }
 
 // stopReason returns why a group must not start changes now, or "" if it may. The group may be deleted or frozen, or
 // one of the members may be frozen. If checkBreaker is true, an open circuit breaker is also a reason. Callers set
 // checkBreaker only when a wave starts.
-func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBreaker bool) string {
-	if g.findSpec(group) == nil {
+func (g *Guard) stopReason(ctx context.Context, group string, members []rollout.Member, checkBreaker bool) string {
+	if g.Directory.findSpec(group) == nil {
 		return "the group was deleted"
 	}
 	if freeze := g.DescribeFreeze(group); freeze != "" {
@@ -231,64 +239,63 @@ func (g *Groups) stopReason(ctx context.Context, group string, members []rollout
 }
 
 // resume continues a rollout from the journal, or returns its result if it has ended.
-func (e *execution) resume(ctx context.Context, r *journalRecord) (executionResult, error) {
+func (c *coordinator) resume(ctx context.Context, r *journalRecord) (executionResult, error) {
 	if r.isUnfinished() {
 		timeoutCtx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 		defer cancel()
-		owned, err := e.groups.Journal.TakeOverRollout(timeoutCtx, r.row.ID, r.row.Owner, e.journalRow.Owner,
-			e.groups.BridgeName, string(rollout.Running))
-		if err != nil {
+		err := c.lease.TakeOver(timeoutCtx, r.row.Owner, string(rollout.Running))
+		if err != nil && !c.lease.IsLost() {
 			return executionResult{}, err
 		}
 		// Reload the record, because the previous owner may have updated it before the takeover.
-		if r, err = e.groups.findRecord(ctx, r.row.ID); err != nil {
+		if r, err = c.Journal.findRecord(ctx, r.row.ID); err != nil {
 			return executionResult{}, err
 		}
-		if r == nil || !owned && r.isUnfinished() {
+		if r == nil || c.lease.IsLost() && r.isUnfinished() {
 			return executionResult{}, errTakenOver
 		}
 	}
-	outputs, err := e.groups.decryptOutputs(r.row)
+	outputs, err := c.Journal.decryptOutputs(r.row)
 	if err != nil {
 		return executionResult{}, err
 	}
 	if !r.isUnfinished() {
-		e.detail.AutoRollback = r.detail.AutoRollback
-		return e.rollBackIfStopped(ctx, executionResult{state: r.state, errorMessage: r.summary.Error,
+		c.detail.AutoRollback = r.detail.AutoRollback
+		return c.rollBackIfStopped(ctx, executionResult{state: r.state, errorMessage: r.summary.Error,
 			warnings: r.summary.Warnings, outputs: outputs})
 	}
-	e.journalRow, e.excludedMembers, e.inJournal = r.row, r.summary.ExcludedMembers, true
-	e.outputs, e.outputsSaved = outputs, outputs != nil
-	e.diff.report = r.summary.Diff
-	if e.onRecorded != nil {
-		e.onRecorded()
+	c.lease.Row, c.saver.excludedMembers, c.saver.inJournal = r.row, r.summary.ExcludedMembers, true
+	c.outputs, c.saver.outputsSaved = outputs, outputs != nil
+	c.diff.report = r.summary.Diff
+	if c.onRecorded != nil {
+		c.onRecorded()
 	}
 	// Restart a stored rollout that has no members. Release 0.2.0 stored a rollout in that form before its dry run.
 	if len(r.state.Members) == 0 {
-		return e.start(ctx)
+		return c.start(ctx)
 	}
-	claims, deleted, members := e.detail.ClaimedObjects, e.detail.DeletedObjects, e.detail.Members
+	claims, deleted, members := c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members
 	maps.Copy(claims, r.detail.ClaimedObjects)
 	maps.Copy(deleted, r.detail.DeletedObjects)
 	maps.Copy(members, r.detail.Members)
-	e.detail = r.detail
-	e.detail.ClaimedObjects, e.detail.DeletedObjects, e.detail.Members = claims, deleted, members
-	if e.plannedWave == 0 {
-		e.groups.Log.Warn("resuming a rollout that was interrupted", "group", e.spec.Name, "rollout", e.id,
+	c.detail = r.detail
+	c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members = claims, deleted, members
+	if c.plannedWave == 0 {
+		c.Log.Warn("resuming a rollout that was interrupted", "group", c.spec.Name, "rollout", c.id,
 			"change", r.row.Verb+" "+r.row.Target, "wavesStarted", r.state.StartedWaveCount)
 	}
-	return e.runToEnd(ctx, rollout.Resume(time.Now(), e.machineConfig(), r.state))
+	return c.runToEnd(ctx, rollout.Resume(time.Now(), c.machineConfig(), r.state))
 }
 
-func (e *execution) machineConfig() rollout.Config {
-	c := rollout.Config{
-		MaxFailures:   max(0, e.spec.MaximumFailures-e.earlierStages.failedMemberCount),
-		MaxConcurrent: maxConcurrentMembers, HealthTimeout: e.spec.Settle,
-		LastWaveHealthTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), ReplanEachWave: e.replanEachWave,
-		PlannedWave: e.plannedWave, AutoRollback: e.rollsBackAutomatically(),
+func (c *coordinator) machineConfig() rollout.Config {
+	cfg := rollout.Config{
+		MaxFailures:   max(0, c.spec.MaximumFailures-c.earlierStages.failedMemberCount),
+		MaxConcurrent: maxConcurrentMembers, HealthTimeout: c.spec.Settle,
+		LastWaveHealthTimeout: max(c.spec.Settle, c.spec.LastWaveSettle), ReplanEachWave: c.replanEachWave,
+		PlannedWave: c.plannedWave, AutoRollback: c.rollsBackAutomatically(),
 	}
-	if e.skipLastWaveHealthCheck && !c.AutoRollback { // A failure that only Orca sees would not be rolled back.
-		c.LastWaveHealthTimeout = 0
+	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
+		cfg.LastWaveHealthTimeout = 0
 	}
-	return c
+	return cfg
 }

@@ -38,61 +38,68 @@ type RolloutStatus struct {
 	AbortEffect rollout.AbortEffect
 }
 
+// StatusReader describes the rollouts in the journal.
+type StatusReader struct {
+	Directory *Directory
+	Journal   *Journal
+	History   HistoryStore
+}
+
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
-func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (list []RolloutStatus, err error) {
-	if g.findSpec(group) == nil {
+func (s *StatusReader) Rollouts(ctx context.Context, group, id string, limit int) (list []RolloutStatus, err error) {
+	if s.Directory.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	var rows []store.Rollout
 	if id != "" {
-		rows, err = g.findRolloutRow(ctx, id)
+		rows, err = s.findRolloutRow(ctx, id)
 	} else {
-		rows, err = g.Journal.RecentRollouts(ctx, group, limit)
+		rows, err = s.Journal.RecentRollouts(ctx, group, limit)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return g.decodeStatuses(ctx, slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Group != group }))
+	return s.decodeStatuses(ctx, slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Group != group }))
 }
 
 // findRolloutRow returns the rollout with the given ID, or no row. For the ID of a rollback, it returns the rollout,
 // because a rollback is shown as a part of its rollout.
-func (g *Groups) findRolloutRow(ctx context.Context, id string) ([]store.Rollout, error) {
-	rows, err := g.Journal.FindRollout(ctx, id)
+func (s *StatusReader) findRolloutRow(ctx context.Context, id string) ([]store.Rollout, error) {
+	rows, err := s.Journal.FindRollout(ctx, id)
 	if len(rows) == 1 && decodeRollback(rows[0]) != nil {
-		return g.Journal.FindRollout(ctx, decodeRollback(rows[0]).RolloutID)
+		return s.Journal.FindRollout(ctx, decodeRollback(rows[0]).RolloutID)
 	}
 	return rows, err
 }
 
 // decodeStatuses returns the status of each rollout in rows, together with its rollback.
-func (g *Groups) decodeStatuses(ctx context.Context, rows []store.Rollout) (list []RolloutStatus, err error) {
+func (s *StatusReader) decodeStatuses(ctx context.Context, rows []store.Rollout) (list []RolloutStatus, err error) {
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool { return row.Verb == store.RollbackVerb })
-	rollbacks, err := g.findRollbacksOrPending(ctx, rows)
+	rollbacks, err := s.findRollbacksOrPending(ctx, rows)
 	if err != nil {
 		return nil, err
 	}
 	for _, row := range rows {
 		row.EncryptedDetail = nil
-		r, err := g.decodeRecord(ctx, row)
+		r, err := s.Journal.decodeRecord(ctx, row)
 		if err != nil {
 			return nil, err
 		}
 		r.rollback = rollbacks[row.ID]
-		list = append(list, r.status())
+		list = append(list, statusOf(r))
 	}
 	return list, nil
 }
 
 // findRollbacksOrPending is like findRollbacks, but also returns the automatic rollbacks that are about to start.
-func (g *Groups) findRollbacksOrPending(ctx context.Context, rows []store.Rollout) (map[string]*rollback.Report,
+func (s *StatusReader) findRollbacksOrPending(ctx context.Context, rows []store.Rollout) (map[string]*rollback.Report,
 	error) {
 	reports := map[string]*rollback.Report{}
 	// Read the pending rollbacks first, so that a rollback that starts between the two queries is not missed.
 	if slices.ContainsFunc(rows, needsRollback) {
-		pending, err := g.Rollbacks.PendingRollbacks(ctx, stageWaitTTL)
+		pending, err := s.Journal.PendingRollbacks(ctx, stageWaitTTL)
 		if err != nil {
 			return nil, err
 		}
@@ -102,25 +109,25 @@ func (g *Groups) findRollbacksOrPending(ctx context.Context, rows []store.Rollou
 			}
 		}
 	}
-	started, err := g.findRollbacks(ctx, rows)
+	started, err := s.Journal.findRollbacks(ctx, rows)
 	maps.Copy(reports, started)
 	return reports, err
 }
 
-func (r *journalRecord) status() RolloutStatus {
+func statusOf(r *journalRecord) RolloutStatus {
 	row := r.row
 	return RolloutStatus{
 		ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
 		ExecutionID: pipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
-		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: r.statusReason(),
+		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: statusReason(r),
 		Members: r.state.Members, Diff: r.summary.Diff, Rollback: r.rollback,
 		Waves: r.state.Waves, WaveWarnings: r.state.WaveWarnings, Application: r.summary.Application,
-		AbortEffect: r.abortEffect(),
+		AbortEffect: abortEffect(r),
 	}
 }
 
 // abortEffect returns what an abort would do now, or "" if that is unknown or nothing is running.
-func (r *journalRecord) abortEffect() rollout.AbortEffect {
+func abortEffect(r *journalRecord) rollout.AbortEffect {
 	switch {
 	case r.rollback != nil && r.rollback.State == rollback.Running:
 		return rollout.RollbackStopped
@@ -133,7 +140,7 @@ func (r *journalRecord) abortEffect() rollout.AbortEffect {
 }
 
 // statusReason returns one line that explains why a rollout did not succeed, or what it is waiting for.
-func (r *journalRecord) statusReason() string {
+func statusReason(r *journalRecord) string {
 	switch {
 	case r.row.State == stateInterrupted:
 		return interruptedReason
@@ -153,9 +160,9 @@ func (r *journalRecord) statusReason() string {
 	return summary
 }
 
-// MarkTasksPolled implements plugin.GroupRunner. It records in the journal that Orca has polled the tasks.
-func (g *Groups) MarkTasksPolled(ctx context.Context, tasks []string) error {
+// MarkTasksPolled records in the journal that Orca has polled the tasks.
+func (j *Journal) MarkTasksPolled(ctx context.Context, tasks []string) error {
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
-	return g.Journal.RecordTaskPolls(ctx, tasks)
+	return j.RecordTaskPolls(ctx, tasks)
 }

@@ -27,41 +27,43 @@ type RolloutQuery struct {
 }
 
 // ListRollouts returns the rollouts that match a query, newest first, and reports whether older rollouts match too.
-func (g *Groups) ListRollouts(ctx context.Context, q RolloutQuery) (list []RolloutStatus, hasMore bool, err error) {
-	if spec := g.findSpec(q.Group); !q.AllGroups && (spec == nil || !g.IsVisible(ctx, spec)) {
+func (s *StatusReader) ListRollouts(ctx context.Context, canView Visibility,
+	q RolloutQuery) (list []RolloutStatus, hasMore bool, err error) {
+	if spec := s.Directory.findSpec(q.Group); !q.AllGroups && (spec == nil || !s.Directory.IsVisible(canView, spec)) {
 		return nil, false, fmt.Errorf("group %q: %w", q.Group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalQueryTimeout)
 	defer cancel()
 	if q.ID != "" {
-		row, err := g.requireRolloutRow(ctx, q.Group, q.ID)
+		row, err := s.requireRolloutRow(ctx, canView, q.Group, q.ID)
 		if err != nil {
 			return nil, false, err
 		}
-		list, err = g.decodeStatuses(ctx, []store.Rollout{*row})
+		list, err = s.decodeStatuses(ctx, []store.Rollout{*row})
 		return list, false, err
 	}
 	filter := store.RolloutFilter{Group: q.Group, State: q.State}
 	if q.BeforeID != "" {
-		if filter.Before, err = g.requireRolloutRow(ctx, "", q.BeforeID); err != nil {
+		if filter.Before, err = s.requireRolloutRow(ctx, canView, "", q.BeforeID); err != nil {
 			return nil, false, err
 		}
 	}
-	rows, err := g.listVisibleRollouts(ctx, filter, q.Limit+1)
+	rows, err := s.listVisibleRollouts(ctx, canView, filter, q.Limit+1)
 	if err != nil {
 		return nil, false, err
 	}
-	list, err = g.decodeStatuses(ctx, rows[:min(len(rows), q.Limit)])
+	list, err = s.decodeStatuses(ctx, rows[:min(len(rows), q.Limit)])
 	return list, len(rows) > q.Limit, err
 }
 
 // requireRolloutRow returns the rollout with the given ID, or ErrNoRollout. If group is empty, any group matches.
-func (g *Groups) requireRolloutRow(ctx context.Context, group, id string) (*store.Rollout, error) {
-	switch rows, err := g.findRolloutRow(ctx, id); {
+func (s *StatusReader) requireRolloutRow(ctx context.Context, canView Visibility, group,
+	id string) (*store.Rollout, error) {
+	switch rows, err := s.findRolloutRow(ctx, id); {
 	case err != nil:
 		return nil, err
 	case len(rows) == 1 && rows[0].Verb != store.RollbackVerb && (group == "" || rows[0].Group == group) &&
-		g.isRolloutVisible(ctx, rows[0]):
+		s.isRolloutVisible(ctx, canView, rows[0]):
 		return &rows[0], nil
 	case group != "":
 		return nil, fmt.Errorf("group %q has %w %q", group, ErrNoRollout, id)

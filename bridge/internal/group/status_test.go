@@ -13,7 +13,7 @@ import (
 func TestStatusReason_NamesFiatAsPossibleCauseOfStall(t *testing.T) {
 	for _, state := range []string{string(rollout.Running), stateInterrupted} {
 		r := journalRecord{row: store.Rollout{State: state, Bridge: "one", HeartbeatAge: time.Minute}}
-		if reason := r.statusReason(); !strings.Contains(reason, "Fiat") {
+		if reason := statusReason(&r); !strings.Contains(reason, "Fiat") {
 			t.Errorf("%s: reason %q does not mention Fiat", state, reason)
 		}
 	}

@@ -5,13 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -22,6 +21,17 @@ var (
 	ErrNoGroup  = errors.New("no such group")
 	ErrNoMember = errors.New("not a member of group")
 )
+
+// Syncer rolls out the desired state of a group to the members that lack it.
+type Syncer struct {
+	Directory    *Directory
+	Pool         *Pool
+	DesiredState *DesiredState
+	Deployer     *Deployer
+	// Jobs runs the syncs of Start. If the bridge shuts down, their rollouts stop, like that of a canceled command.
+	Jobs *jobRunner
+	Log  *slog.Logger
+}
 
 // SyncResult is the result of Sync.
 type SyncResult struct {
@@ -54,41 +64,29 @@ type OutOfSyncObject struct {
 
 // Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
 // members. If dryRun is true, it only validates the changes with a server-side dry run.
-func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
-	return g.sync(ctx, name, accounts, dryRun, func(string) {})
+func (sy *Syncer) Sync(ctx context.Context, canView Visibility, name string, accounts []string,
+	dryRun bool) (SyncResult, error) {
+	return sy.sync(ctx, canView, name, accounts, dryRun, func(string) {})
 }
 
 // sync implements Sync. It calls onStarted once its rollout is in the journal.
-func (g *Groups) sync(ctx context.Context, name string, accounts []string, dryRun bool,
+func (sy *Syncer) sync(ctx context.Context, canView Visibility, name string, accounts []string, dryRun bool,
 	onStarted func(rolloutID string)) (SyncResult, error) {
-	ctx = call.WithGroup(ctx, name)
-	req := rolloutRequest{
-		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), isSync: true,
-		commandID: []byte(syncVerb), plans: map[string]memberPlan{},
+	spec, members, err := sy.Directory.requireMembers(name, accounts)
+	if err != nil {
+		return SyncResult{}, err
 	}
+	req := syncRequest{planSet: newPlanSet(spec, nil), id: rand.Text(), requestedAt: time.Now(), dryRun: dryRun}
 	req.onRecorded = func() { onStarted(req.id) }
-	if req.spec == nil {
-		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
-	}
-	all, complete := g.Accounts.List()
-	if !complete {
-		return SyncResult{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
-	}
-	members := accountNames(membersOf(req.spec, all))
-	for _, account := range accounts {
-		if !slices.Contains(members, account) {
-			return SyncResult{}, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
-		}
-	}
 	req.members = slices.DeleteFunc(slices.Clone(members), func(member string) bool {
 		return len(accounts) > 0 && !slices.Contains(accounts, member)
 	})
-	s, err := g.planSync(ctx, name, members, req.members)
+	s, err := sy.planSync(ctx, name, members, req.members)
 	if err != nil {
 		return SyncResult{}, err
 	}
 	res := SyncResult{ObjectCount: len(s.objects) + len(s.outdatedKeys), OutdatedKeys: s.outdatedKeys,
-		OutdatedCauses: g.explainOutdated(ctx, name, s.markedKeys)}
+		OutdatedCauses: sy.DesiredState.explainOutdated(ctx, canView, name, s.markedKeys)}
 	for _, member := range req.members {
 		synced, p, err := s.planMember(ctx, member, req.id)
 		if err != nil {
@@ -96,43 +94,24 @@ func (g *Groups) sync(ctx context.Context, name string, accounts []string, dryRu
 		}
 		res.Accounts, req.plans[member] = append(res.Accounts, synced), p
 	}
-	req.setTarget(ctx)
-	e := g.newExecution(ctx, req)
-	state := rollout.State{Outcome: rollout.Complete}
-	if dryRun {
-		state.Members = e.dryRunAll(ctx)
-	} else {
-		finished, err := e.start(ctx)
-		if err != nil {
-			return SyncResult{}, err
-		}
-		state, res.Error = finished.state, finished.errorMessage
+	outcome, err := sy.Deployer.runSync(ctx, req)
+	if err != nil {
+		return SyncResult{}, err
 	}
-	e.setObjectProblems(res.Accounts, state)
+	res.Error = outcome.errorMessage
+	setObjectProblems(res.Accounts, outcome)
 	return res, ctx.Err()
-}
-
-// dryRunAll dry-runs the plan of every member, without starting a rollout.
-func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
-	members := make([]rollout.Member, len(e.members))
-	forEachMember(e.members, func(i int, name string) {
-		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
-		if r := e.dryRun(ctx, name); r.Code != rollout.Success {
-			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
-		}
-	})
-	return members
 }
 
 // setObjectProblems sets the Problem of each object that was not synced to a member. It uses the redacted reasons,
 // because the caller of a sync did not supply the manifests and must not see their content.
-func (e *execution) setObjectProblems(accounts []AccountSyncResult, state rollout.State) {
+func setObjectProblems(accounts []AccountSyncResult, outcome syncOutcome) {
 	for _, account := range accounts {
-		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
-		if i < 0 || state.Members[i].Phase == rollout.Healthy || state.Members[i].Phase == rollout.Applied {
+		i := slices.IndexFunc(outcome.members, func(m rollout.Member) bool { return m.Name == account.Account })
+		if i < 0 || outcome.members[i].Phase == rollout.Healthy || outcome.members[i].Phase == rollout.Applied {
 			continue
 		}
-		m, failedObject := state.Members[i], e.failedObjectByMember[account.Account]
+		m, failedObject := outcome.members[i], outcome.failedObjectByMember[account.Account]
 		for j := range account.OutOfSyncObjects {
 			switch object := &account.OutOfSyncObjects[j]; {
 			case object.Problem != "":
@@ -180,7 +159,7 @@ func (s *syncPlanner) planMember(ctx context.Context, member, id string) (Accoun
 
 // syncCommands returns the operations that deploy the object to a member, using the same Spinnaker strategy as the
 // pipeline stage that originally deployed it.
-func (o *desiredObject) syncCommands(state memberObjectState) (commands []*linkv1.Operation, err error) {
+func (o *syncObject) syncCommands(state memberObjectState) (commands []*linkv1.Operation, err error) {
 	op, ref := state.step.Op, o.step.Ref
 	if usesSourceCapacity(o.step) && !state.missing {
 		if op, err = plan.WithManifest(op, state.step.Manifest.WithReplicas(state.replicas)); err != nil {

@@ -13,7 +13,7 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 		w.kubectl("shop-01", applyWeb("hotfix"))
 		w.rollBack(t, RollbackOptions{})
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
 			must.NoError(t, err)
 			if len(result.OutdatedKeys) != 1 {
 				t.Fatalf("got the outdated keys %q, want one", result.OutdatedKeys)

@@ -7,44 +7,37 @@ import (
 	"slices"
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // syncPlanner finds the objects that a sync must apply: those that are missing, or were last applied from another
-// manifest. It does not look for drift, which is the job of Groups.Drift.
+// manifest. It does not look for drift, which is the job of package compare.
 //
 // The desired state may be out of date: the database may have been restored, or an object may have been changed or
 // deleted through other accounts. A sync therefore applies a stored manifest only under two conditions. At least one
 // member must run that manifest now, and the members that run other versions must not outnumber those that run it.
 type syncPlanner struct {
-	groups *Groups
+	syncer *Syncer
+	client Client
 	spec   *groupspec.Spec
 	// objects lists the desired objects in the order in which they can be applied.
-	objects      []*desiredObject
+	objects      []*syncObject
 	outdatedKeys []string
 	// markedKeys has the outdated objects that a rollout of the group has marked as such.
 	markedKeys []string
 
-	mu sync.Mutex // guards busyErr and desiredObject.stateByMember
+	mu sync.Mutex // guards busyErr and syncObject.stateByMember
 	// busyErr is set if an operation got no capacity. The members that were read then do not represent the group.
 	busyErr error
 }
 
-// desiredObject is one object of the desired state.
-type desiredObject struct {
-	key  string
-	plan *plan.Plan
-	step plan.Step
-	// template is set if step has placeholders. Groups.desiredStepFor returns the step for a member.
-	template *substitution.Template
-	// replicas is set if the object was scaled after it was deployed.
-	replicas      *int32
+// syncObject is a desired object with its state in the members that have been read.
+type syncObject struct {
+	*desiredObject
+
 	stateByMember map[string]memberObjectState
 }
 
@@ -69,8 +62,8 @@ type memberObjectState struct {
 
 // planSync reads the desired objects in the selected members. An object that is out of sync in any selected member is
 // then read in all members.
-func (g *Groups) planSync(ctx context.Context, group string, members, selected []string) (*syncPlanner, error) {
-	s := &syncPlanner{groups: g, spec: g.findSpec(group)}
+func (sy *Syncer) planSync(ctx context.Context, group string, members, selected []string) (*syncPlanner, error) {
+	s := &syncPlanner{syncer: sy, client: sy.Pool.Client(group), spec: sy.Directory.findSpec(group)}
 	if s.spec == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
@@ -78,7 +71,7 @@ func (g *Groups) planSync(ctx context.Context, group string, members, selected [
 		return nil, err
 	}
 	forEachMember(selected, func(_ int, member string) { s.readObjects(ctx, member, s.objects) })
-	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *desiredObject) bool {
+	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *syncObject) bool {
 		return o.countMembers(func(state memberObjectState) bool {
 			return !state.hasDesiredManifest && state.problem == ""
 		}) == 0
@@ -100,19 +93,19 @@ func (g *Groups) planSync(ctx context.Context, group string, members, selected [
 		})
 		if running == 0 || other > running {
 			s.outdatedKeys = append(s.outdatedKeys, o.key)
-			s.objects = slices.DeleteFunc(s.objects, func(other *desiredObject) bool { return other == o })
+			s.objects = slices.DeleteFunc(s.objects, func(other *syncObject) bool { return other == o })
 		}
 	}
 	return s, ctx.Err()
 }
 
 func (s *syncPlanner) loadDesiredState(ctx context.Context, group string) error {
-	rows, err := s.groups.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
+	rows, err := s.syncer.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
 	if err != nil {
 		return err
 	}
 	for _, row := range rows {
-		o, err := s.decodeObject(ctx, row)
+		o, err := s.syncer.DesiredState.decodeDesired(ctx, s.spec, row)
 		switch {
 		case err != nil:
 			return fmt.Errorf("resource %s: %w", row.Object, err)
@@ -120,57 +113,29 @@ func (s *syncPlanner) loadDesiredState(ctx context.Context, group string) error 
 		case row.UntrackedChangeCount > 0:
 			s.outdatedKeys, s.markedKeys = append(s.outdatedKeys, row.Object), append(s.markedKeys, row.Object)
 		default:
-			s.objects = append(s.objects, o)
+			s.objects = append(s.objects, &syncObject{o, map[string]memberObjectState{}})
 		}
 	}
 	// Move namespaces and CRDs to the front. The rows are sorted by their last deploy, so a namespace can come after
 	// the objects in it.
-	rank := func(o *desiredObject) int {
+	rank := func(o *syncObject) int {
 		if o.step.Ref.HasKind("namespace", "customResourceDefinition") {
 			return 0
 		}
 		return 1
 	}
-	slices.SortStableFunc(s.objects, func(a, b *desiredObject) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(s.objects, func(a, b *syncObject) int { return rank(a) - rank(b) })
 	return nil
-}
-
-func (s *syncPlanner) decodeObject(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
-	content, err := s.groups.Encrypter.Decrypt(desiredStateEncryptionContext(row.Group, row.Object),
-		row.EncryptedManifest)
-	if err != nil {
-		return nil, err
-	}
-	op := &linkv1.Operation{}
-	if err := proto.Unmarshal(content, op); err != nil {
-		return nil, err
-	}
-	op, isTemplate := unwrapTemplate(op)
-	p, err := plan.New([]*linkv1.Operation{op}, "", callerOf(ctx))
-	if err != nil {
-		return nil, err
-	}
-	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
-		return nil, errors.New("invalid stored operation: expected exactly one manifest")
-	}
-	o := &desiredObject{
-		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas,
-		stateByMember: map[string]memberObjectState{},
-	}
-	if isTemplate {
-		o.template, err = substitution.Parse(p, s.spec)
-	}
-	return o, err
 }
 
 // readObjects reads the objects in one member and records their states. It stops early if the member's agent is
 // disconnected.
-func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []*desiredObject) {
+func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []*syncObject) {
 	for _, o := range objects {
 		var state memberObjectState
-		if err := s.groups.validateScope(ctx, member, o.plan); err != nil {
+		if err := s.syncer.Directory.validateScope(ctx, member, o.plan); err != nil {
 			state.problem, state.skipped = err.Error(), true
-		} else if live, a := s.groups.getObject(ctx, member, newGet(o.step.Ref)); s.recordIfBusy(a) {
+		} else if live, a := s.client.getObject(ctx, member, newGet(o.step.Ref)); s.recordIfBusy(a) {
 			return
 		} else if !a.ok() {
 			state.problem, state.disconnected = a.toProblem(nil, o.step.MayTouchSecret).Reason, a.isDisconnected()
@@ -189,7 +154,7 @@ func (s *syncPlanner) readObjects(ctx context.Context, member string, objects []
 
 // markModified marks the objects that were modified without an apply, for example by a rollback. It dry-runs the
 // desired manifest and compares the result with the object in the cluster.
-func (s *syncPlanner) markModified(ctx context.Context, member string, objects []*desiredObject) {
+func (s *syncPlanner) markModified(ctx context.Context, member string, objects []*syncObject) {
 	for _, o := range objects {
 		s.mu.Lock()
 		state := o.stateByMember[member]
@@ -197,7 +162,7 @@ func (s *syncPlanner) markModified(ctx context.Context, member string, objects [
 		if state.appliedOp == nil || !o.step.Ref.IsController() && !o.step.Ref.HasKind("configMap", "secret") {
 			continue
 		}
-		a := s.groups.runWithReadTimeout(ctx, member, plan.AsDryRun(state.appliedOp), newObjectBuffer())
+		a := s.client.runWithReadTimeout(ctx, member, plan.AsDryRun(state.appliedOp), newObjectBuffer())
 		if s.recordIfBusy(a) {
 			return
 		}
@@ -222,13 +187,13 @@ func (s *syncPlanner) recordIfBusy(result memberResult) bool {
 	return true
 }
 
-func (s *syncPlanner) recordState(o *desiredObject, member string, state memberObjectState) {
+func (s *syncPlanner) recordState(o *syncObject, member string, state memberObjectState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.stateByMember[member] = state
 }
 
-func (o *desiredObject) countMembers(matches func(memberObjectState) bool) (n int) {
+func (o *syncObject) countMembers(matches func(memberObjectState) bool) (n int) {
 	for _, state := range o.stateByMember {
 		if matches(state) {
 			n++

@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // This file substitutes the values of each member in the plans of a request.
@@ -23,42 +22,28 @@ const (
 	maxSnapshotBytes = 2 << 20
 )
 
-// planMembers returns the plan of each member for the given commands, with the member's current values if the group
-// enables substitution. A member that lacks a value has a problem instead of a plan. An error means that the commands
-// are invalid for all members. seed is the argument of plan.New.
-func (g *Groups) planMembers(ctx context.Context, spec *groupspec.Spec, members []string,
-	commands []*linkv1.Operation, seed string) (map[string]memberPlan, error) {
-	p, err := plan.New(commands, seed, callerOf(ctx))
-	if err != nil {
-		return nil, err
-	}
-	r := rolloutRequest{spec: spec, plans: map[string]memberPlan{}}
-	r.setSharedPlan(p, members, nil)
-	return r.plans, g.substitute(ctx, &r, nil)
-}
-
 // substitute replaces each plan of a request with the plan that has the member's values. A resumed rollout uses the
 // values that it started with, even if the group has disabled substitution since.
-func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *journalRecord) error {
+func (s *planSet) substitute(ctx context.Context, directory *Directory, existing *journalRecord) error {
 	if existing != nil {
-		r.values = existing.detail.Values
+		s.values = existing.detail.Values
 	}
-	if r.values == nil && (existing != nil || !r.spec.Substitute) {
+	if s.values == nil && (existing != nil || !s.spec.Substitute) {
 		return nil
 	}
-	if r.newMemberPlan != nil { // This plan never runs, but the desired state gets its replicas.
-		if _, err := substitution.Parse(r.newMemberPlan, r.spec); err != nil {
+	if s.newMemberPlan != nil { // This plan never runs, but the desired state gets its replicas.
+		if _, err := substitution.Parse(s.newMemberPlan, s.spec); err != nil {
 			return err
 		}
 	}
-	members := slices.Sorted(maps.Keys(r.plans))
+	members := slices.Sorted(maps.Keys(s.plans))
 	templates, references := map[*plan.Plan]*substitution.Template{}, map[string]bool{}
 	for _, member := range members {
-		p := r.plans[member].Plan
+		p := s.plans[member].Plan
 		if _, parsed := templates[p]; p == nil || parsed {
 			continue
 		}
-		t, err := substitution.Parse(p, r.spec)
+		t, err := substitution.Parse(p, s.spec)
 		if err != nil {
 			return err
 		}
@@ -68,10 +53,10 @@ func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *jo
 			}
 		}
 	}
-	current := func(member string) substitution.Lookup { return g.lookupFor(ctx, r.spec, member) }
-	if r.values == nil {
-		r.values = substitution.NewSnapshot(slices.Collect(maps.Keys(references)), members, current)
-		if encoded, err := json.Marshal(r.values); err != nil {
+	current := func(member string) substitution.Lookup { return directory.lookupFor(ctx, s.spec, member) }
+	if s.values == nil {
+		s.values = substitution.NewSnapshot(slices.Collect(maps.Keys(references)), members, current)
+		if encoded, err := json.Marshal(s.values); err != nil {
 			return err
 		} else if len(encoded) > maxSnapshotBytes {
 			return fmt.Errorf("the values that the manifests use exceed %d MiB for all members; "+
@@ -80,14 +65,14 @@ func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *jo
 	}
 	size := 0
 	for _, member := range members {
-		t := templates[r.plans[member].Plan]
+		t := templates[s.plans[member].Plan]
 		if t == nil {
 			continue
 		}
 		before := t.RenderedBytes()
-		p, err := t.Render(r.values.Lookup(member, current(member)))
-		if r.plans[member] = (memberPlan{Plan: p}); err != nil {
-			r.plans[member] = memberPlan{problem: foldableProblem(err)}
+		p, err := t.Render(s.values.Lookup(member, current(member)))
+		if s.plans[member] = (memberPlan{Plan: p}); err != nil {
+			s.plans[member] = memberPlan{problem: foldableProblem(err)}
 		}
 		if size += t.RenderedBytes() - before; size > maxSubstitutedBytes {
 			return fmt.Errorf("the substituted manifests of all members exceed %d MiB; "+
@@ -98,8 +83,8 @@ func (g *Groups) substitute(ctx context.Context, r *rolloutRequest, existing *jo
 }
 
 // lookupFor returns the current values of a member. An account that no longer exists has no labels.
-func (g *Groups) lookupFor(ctx context.Context, spec *groupspec.Spec, member string) substitution.Lookup {
-	account, _ := g.Accounts.Find(ctx, member)
+func (d *Directory) lookupFor(ctx context.Context, spec *groupspec.Spec, member string) substitution.Lookup {
+	account, _ := d.Accounts.Find(ctx, member)
 	return substitution.ForMember(spec, member, account.Labels)
 }
 
@@ -114,8 +99,8 @@ func hasPlaceholder(step plan.Step) bool {
 }
 
 // memberLabels returns the labels of each member of a group.
-func (g *Groups) memberLabels(spec *groupspec.Spec) map[string]map[string]string {
-	all, _ := g.Accounts.List()
+func (d *Directory) memberLabels(spec *groupspec.Spec) map[string]map[string]string {
+	all, _ := d.Accounts.List()
 	labels := map[string]map[string]string{}
 	for _, m := range membersOf(spec, all) {
 		labels[m.Declaration.GetName()] = m.Labels

@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -29,15 +28,12 @@ type ValueAssignment struct {
 }
 
 // ListValues returns the current values of a group's members.
-func (g *Groups) ListValues(name string) (ValueList, error) {
-	spec := g.findSpec(name)
-	if spec == nil {
-		return ValueList{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+func (in Inspector) ListValues(name string) (ValueList, error) {
+	spec, _, err := in.Directory.requireMembers(name, nil)
+	if err != nil {
+		return ValueList{}, err
 	}
-	if !g.Accounts.IsComplete() {
-		return ValueList{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
-	}
-	labels, names := g.memberLabels(spec), spec.ValueNames()
+	labels, names := in.Directory.memberLabels(spec), spec.ValueNames()
 	list := ValueList{Substitute: spec.Substitute,
 		Warnings: append(spec.UnmatchedOverrides(labels), spec.ValuesWithoutDefault(labels)...)}
 	type origin struct{ name, source string }
@@ -60,15 +56,15 @@ func (g *Groups) ListValues(name string) (ValueList, error) {
 }
 
 // valueWarnings returns the likely mistakes in the values of a group that do not fail every rollout.
-func (g *Groups) valueWarnings(spec *groupspec.Spec) (warnings []string) {
+func (in Inspector) valueWarnings(spec *groupspec.Spec) (warnings []string) {
 	if len(spec.ValueNames()) == 0 {
 		return nil
 	}
 	if !spec.Substitute {
 		warnings = append(warnings, `the values are not used, because the group does not set "substitute: true"`)
 	}
-	if g.Accounts.IsComplete() {
-		warnings = append(warnings, spec.ValuesWithoutDefault(g.memberLabels(spec))...)
+	if in.Directory.IsComplete() {
+		warnings = append(warnings, spec.ValuesWithoutDefault(in.Directory.memberLabels(spec))...)
 	}
 	return warnings
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -87,13 +86,12 @@ func TestValues_LimitsSizeOfSubstitutedManifests(t *testing.T) {
 func TestValues_OldPluginCannotCopySourceCapacity(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
 		manifest := strings.Replace(workload("Deployment", "web", tagPlaceholder), `"metadata":{`,
 			`"metadata":{"annotations":{"strategy.spinnaker.io/use-source-capacity":"true"},`, 1)
-		_, problem := runOn(ctx, w.groups(), applyCommand(manifest).op(), true)
+		_, problem := runWithOptions(t.Context(), w.groups(), applyCommand(manifest).op(), fromOldPlugin)
 		expectText(t, problem, "upgrade the plugin; nothing was changed")
 		w.expectWrites(t)
-		_, problem = runOn(ctx, w.groups(), applyWeb(tagPlaceholder).op(), true)
+		_, problem = runWithOptions(t.Context(), w.groups(), applyWeb(tagPlaceholder).op(), fromOldPlugin)
 		expectText(t, problem, "")
 		w.expect(t, webKey, "s l s", imageField)
 	})
@@ -264,8 +262,7 @@ func TestDesiredState_HasNoValuesFromServiceSelector(t *testing.T) {
 func TestValues_OldPluginCannotCopyServiceSelector(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		ctx := call.WithResumption(t.Context(), call.Resumption{SendToken: func(string) {}})
-		_, problem := runOn(ctx, w.groups(), withTraffic("1").op(), true)
+		_, problem := runWithOptions(t.Context(), w.groups(), withTraffic("1").op(), fromOldPlugin)
 		expectText(t, problem, "traffic management", "upgrade the plugin; nothing was changed")
 		w.expectWrites(t)
 	})

@@ -13,38 +13,25 @@ import (
 // This file hides groups and rollouts from the users of the admin API who see only some accounts. Each is shown whole
 // or not at all, because its reasons, diffs and counts describe all of its members.
 
-type visibilityKey struct{}
-
-// WithVisibility returns a context whose caller sees only the accounts that canView accepts.
-func WithVisibility(ctx context.Context, canView func(account string) bool) context.Context {
-	return context.WithValue(ctx, visibilityKey{}, canView)
-}
-
-// visibilityOf returns the function that WithVisibility has stored, and reports whether there is one.
-func visibilityOf(ctx context.Context) (canView func(account string) bool, isLimited bool) {
-	if canView, isLimited = ctx.Value(visibilityKey{}).(func(string) bool); isLimited {
-		return canView, true
-	}
-	return func(string) bool { return true }, false
-}
+// Visibility reports whether a user sees an account. It is nil for a user who sees all accounts.
+type Visibility func(account string) bool
 
 // Visibilities reports for each group whether it is visible to a user who sees the accounts that canView accepts.
-func (g *Groups) Visibilities(canView func(account string) bool) map[string]bool {
-	all, _ := g.Accounts.List()
+func (d *Directory) Visibilities(canView func(account string) bool) map[string]bool {
+	all, _ := d.Accounts.List()
 	visibilities := map[string]bool{}
-	for _, spec := range g.Specs() {
+	for _, spec := range d.Specs() {
 		visibilities[spec.Name] = isGroupVisible(&spec, all, canView)
 	}
 	return visibilities
 }
 
 // IsVisible reports whether the caller can see a group with the given definition.
-func (g *Groups) IsVisible(ctx context.Context, spec *groupspec.Spec) bool {
-	canView, isLimited := visibilityOf(ctx)
-	if !isLimited {
+func (d *Directory) IsVisible(canView Visibility, spec *groupspec.Spec) bool {
+	if canView == nil {
 		return true
 	}
-	all, _ := g.Accounts.List()
+	all, _ := d.Accounts.List()
 	return isGroupVisible(spec, all, canView)
 }
 
@@ -78,20 +65,18 @@ func isGroupVisible(spec *groupspec.Spec, all []call.Account, canView func(strin
 
 // CanViewMembers reports whether the caller sees every account that a rollout included. The group's current members
 // can differ.
-func CanViewMembers(ctx context.Context, members []rollout.Member) bool {
-	canView, isLimited := visibilityOf(ctx)
-	return !isLimited ||
+func CanViewMembers(canView Visibility, members []rollout.Member) bool {
+	return canView == nil ||
 		len(members) > 0 && !slices.ContainsFunc(members, func(m rollout.Member) bool { return !canView(m.Name) })
 }
 
 // visibleGroups returns the groups whose rollouts the caller can see, or nil if the caller sees everything.
-func (g *Groups) visibleGroups(ctx context.Context) *store.AccountSet {
-	canView, isLimited := visibilityOf(ctx)
-	if !isLimited {
+func (d *Directory) visibleGroups(canView Visibility) *store.AccountSet {
+	if canView == nil {
 		return nil
 	}
 	set := &store.AccountSet{}
-	for name, isVisible := range g.Visibilities(canView) {
+	for name, isVisible := range d.Visibilities(canView) {
 		if isVisible {
 			set.Names = append(set.Names, name)
 		}
@@ -100,30 +85,30 @@ func (g *Groups) visibleGroups(ctx context.Context) *store.AccountSet {
 }
 
 // isRolloutVisible reports whether the caller can see a rollout's group and members.
-func (g *Groups) isRolloutVisible(ctx context.Context, row store.Rollout) bool {
-	if _, isLimited := visibilityOf(ctx); !isLimited {
+func (s *StatusReader) isRolloutVisible(ctx context.Context, canView Visibility, row store.Rollout) bool {
+	if canView == nil {
 		return true
 	}
-	spec := g.findSpec(row.Group)
-	if spec == nil || !g.IsVisible(ctx, spec) {
+	spec := s.Directory.findSpec(row.Group)
+	if spec == nil || !s.Directory.IsVisible(canView, spec) {
 		return false
 	}
 	row.EncryptedDetail = nil
-	r, err := g.decodeRecord(ctx, row)
-	return err == nil && CanViewMembers(ctx, r.state.Members)
+	r, err := s.Journal.decodeRecord(ctx, row)
+	return err == nil && CanViewMembers(canView, r.state.Members)
 }
 
 // listVisibleRollouts is like HistoryStore.RolloutHistory, but skips the rollouts that the caller cannot see.
-func (g *Groups) listVisibleRollouts(ctx context.Context, filter store.RolloutFilter,
+func (s *StatusReader) listVisibleRollouts(ctx context.Context, canView Visibility, filter store.RolloutFilter,
 	limit int) (list []store.Rollout, err error) {
-	filter.Groups = g.visibleGroups(ctx)
+	filter.Groups = s.Directory.visibleGroups(canView)
 	for {
-		rows, err := g.History.RolloutHistory(ctx, filter, limit)
+		rows, err := s.History.RolloutHistory(ctx, filter, limit)
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
-			if filter.Before = &row; g.isRolloutVisible(ctx, row) {
+			if filter.Before = &row; s.isRolloutVisible(ctx, canView, row) {
 				list = append(list, row)
 			}
 		}

@@ -69,28 +69,26 @@ type wavePlanner struct {
 
 // newMachine returns the state machine of a new rollout. The machine rejects the rollout if the group's selectors are
 // invalid for its current members, unless the rollout is an undo.
-func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
-	all, _ := e.groups.Accounts.List()
-	assignment, err := assignWaves(e.spec, membersOf(e.spec, all))
-	planner := wavePlanner{spec: e.spec, assignment: assignment, isUndo: e.isUndo(),
-		runsNewRevision: func(member string) bool {
-			return slices.ContainsFunc(e.memberDetail(member).runningTemplates, e.isNewTemplate)
-		}}
+func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) *rollout.Machine {
+	all, _ := c.Directory.Accounts.List()
+	assignment, err := assignWaves(c.spec, membersOf(c.spec, all))
+	planner := wavePlanner{spec: c.spec, assignment: assignment, isUndo: c.isUndo(),
+		runsNewRevision: c.preflight.revisions.runsNewRevision}
 	if planner.isUndo { // Rolling back an undo would reinstall the version that it removes.
-		e.detail.AutoRollback = false
+		c.detail.AutoRollback = false
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		planner.timeout = time.Until(deadline)
 	}
-	planner.soaks = !planner.isUndo && e.verb != disableVerb && e.hasStep(e.needsSoak)
-	if planner.soaks && e.spec.Settle > 0 {
-		e.findUnprovenWorkloads(ctx)
+	planner.soaks = !planner.isUndo && c.verb != disableVerb && c.hasStep(c.needsSoak)
+	if planner.soaks && c.spec.Settle > 0 {
+		c.preflight.revisions.findUnprovenWorkloads(ctx)
 	}
-	if !planner.soaks && e.spec.TotalSoak() > 0 {
-		e.reportProgressLine("group " + e.spec.Name + ": no soak, because this stage does not start or update " +
+	if !planner.soaks && c.spec.TotalSoak() > 0 {
+		c.reportProgressLine("group " + c.spec.Name + ": no soak, because this stage does not start or update " +
 			"a long-running workload, or only undoes a rollout")
 	}
-	cfg := e.machineConfig()
+	cfg := c.machineConfig()
 	cfg.PlanWaves = planner.planWaves
 	m := rollout.New(time.Now(), cfg, members)
 	if err != nil && !planner.isUndo {
@@ -100,32 +98,17 @@ func (e *execution) newMachine(ctx context.Context, members []rollout.Member) *r
 }
 
 // isUndo reports whether the rollout restores an earlier revision.
-func (e *execution) isUndo() bool {
-	return e.hasStep(func(_ string, step plan.Step) bool { return step.Op.GetRolloutUndo() != nil })
+func (s *planSet) isUndo() bool {
+	return s.hasStep(func(_ string, step plan.Step) bool { return step.Op.GetRolloutUndo() != nil })
 }
 
 // hasStep reports whether the plan of any member has a step that matches.
-func (e *execution) hasStep(matches func(member string, step plan.Step) bool) bool {
-	return slices.ContainsFunc(e.members, func(member string) bool {
-		p := e.plans[member]
+func (s *planSet) hasStep(matches func(member string, step plan.Step) bool) bool {
+	return slices.ContainsFunc(s.members, func(member string) bool {
+		p := s.plans[member]
 		return !p.planningFailed() &&
 			slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return matches(member, step) })
 	})
-}
-
-// needsSoak reports whether a step leaves an object running whose health is checked. The cleanup stages of a blue/green
-// deploy have no such step, so the pipeline soaks only once.
-func (e *execution) needsSoak(member string, step plan.Step) bool {
-	switch op := step.Op; {
-	case step.IsTrafficPatch, step.Ref.HasKind("job"), op.GetDelete() != nil, op.GetRolloutPause() != nil,
-		op.GetScale() != nil && op.GetScale().GetReplicas() == 0:
-		return false
-	case step.Manifest != nil:
-		return e.groups.HealthPolicy.For(member).ShouldWaitFor(step.Manifest)
-	}
-	// Only the live object shows whether a patched custom resource has opted in to health checks, so assume that it
-	// has.
-	return step.Ref.IsWorkload() || !step.Ref.IsNativeKind()
 }
 
 // planWaves implements rollout.Config.PlanWaves.

@@ -32,7 +32,7 @@ func (w *fixture) expectChanged(t *testing.T, want string) {
 // newestRollout returns the group's newest rollout as the admin API sees it.
 func (w *fixture) newestRollout(t *testing.T) RolloutStatus {
 	t.Helper()
-	list, err := w.groups().Rollouts(t.Context(), "shops", "", 1)
+	list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", "", 1)
 	must.NoError(t, err)
 	return list[0]
 }
@@ -69,7 +69,7 @@ func TestRollout_RejectsInvalidSelectors(t *testing.T) {
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			w.accounts[1].Labels, w.specs[0].Waves = map[string]string{"region": "eu"}, waves
-			expectText(t, w.groups().States()[0].WaveProblem, want)
+			expectText(t, w.groups().Inspector.States()[0].WaveProblem, want)
 			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), want, "nothing was changed")
 			w.expectChanged(t, "")
 		})
@@ -136,7 +136,7 @@ func TestSync_KeepsWaveSettingsWithoutCanary(t *testing.T) {
 		canary := chosenWave("shop-00")
 		canary.Soak = 10 * time.Minute
 		w.specs[0].Waves = []groupspec.Wave{canary, {Share: 1, Soak: time.Minute}}
-		result, err := w.groups().Sync(t.Context(), "shops", []string{"shop-03"}, false)
+		result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", []string{"shop-03"}, false)
 		must.NoError(t, err)
 		expectText(t, result.Error, "")
 		status := w.newestRollout(t)
@@ -226,7 +226,7 @@ func TestRollout_UnmatchedSelectorBlocksAllButRecovery(t *testing.T) {
 				w.mustRollOut(t, deploy(applyWeb(image)))
 			}
 			breakSpec(&w.specs[0])
-			expectText(t, w.groups().States()[0].WaveProblem, want, "matches no member")
+			expectText(t, w.groups().Inspector.States()[0].WaveProblem, want, "matches no member")
 			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 			expectText(t, w.rollOut(t, deploy(applyWeb("4"))), want, "matches no member", "nothing was changed")
 			w.expect(t, webKey, "2 2 2", imageField)

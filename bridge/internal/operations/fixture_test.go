@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
@@ -167,12 +168,15 @@ type runResult struct {
 }
 
 // runAsync runs an operation in a new goroutine.
-func (w *fixture) runAsync(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (w *fixture) runAsync(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) <-chan runResult {
 	ended := make(chan runResult, 1)
 	go func() {
-		outcome, err := w.Run(ctx, account, op, mutation, output)
+		outcome, err := w.Run(ctx, account, op, opts, output)
 		ended <- runResult{outcome, err}
 	}()
 	return ended
 }
+
+// asRead and asMutation are the options of ordinary operations.
+var asRead, asMutation = call.Options{}, call.Options{IsMutation: true}

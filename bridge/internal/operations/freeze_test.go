@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
@@ -143,7 +144,7 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 	a := w.connect("s", "i", "a", "b")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 		Manifests: []byte(`{"kind":"Secret","metadata":{"name":"s"},"stringData":{"password":"hunter2"}}`)}}}
-	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", apply, true, io.Discard))
+	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", apply, asMutation, io.Discard))
 	var retryable interface{ NotStarted() bool }
 	if frozen := (*FrozenError)(nil); !errors.As(r.err, &frozen) || errors.As(r.err, &retryable) {
 		t.Fatalf("%v, %#v: Clouddriver would try it again", r.outcome, r.err)
@@ -151,11 +152,11 @@ func testFrozenAccount(t *testing.T, d *storetest.DB) {
 	dryRun := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{
 		Rehearsal: &linkv1.Rehearsal{Operation: apply}}}
 	if r := must.Receive(t, waitTimeout, "the dry run",
-		w.runAsync(t.Context(), "a", dryRun, false, io.Discard)); r.err == nil {
+		w.runAsync(t.Context(), "a", dryRun, asRead, io.Discard)); r.err == nil {
 		t.Error("the dry run was not rejected, so a group would change other accounts first")
 	}
 	for account, mutation := range map[string]bool{"a": false, "b": true} {
-		ended := w.runAsync(t.Context(), account, newGet("x"), mutation, io.Discard)
+		ended := w.runAsync(t.Context(), account, newGet("x"), call.Options{IsMutation: mutation}, io.Discard)
 		id, _ := a.expectStart("an allowed operation")
 		a.sendOutcome(id, doneOutcome())
 		if r := must.Receive(t, waitTimeout, "an allowed operation", ended); r.err != nil {

@@ -113,7 +113,7 @@ func (h *History) newRow(e operationRecord) store.Operation {
 		User:        caller.Actor(),
 		Execution:   caller.Execution,
 		Application: caller.Application,
-		Group:       call.GroupOf(e.ctx),
+		Group:       e.group,
 		Bridge:      h.bridgeName,
 		Agent:       e.agentInstance,
 		AgentName:   e.agentName,

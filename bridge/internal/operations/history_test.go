@@ -22,7 +22,7 @@ import (
 func testHistoryRows(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, 0)
 	a := w.connect("s", "i", "a")
-	ctx := call.WithCaller(call.WithGroup(t.Context(), "prod"),
+	ctx := call.WithCaller(t.Context(),
 		call.Caller{User: "ada", Execution: "01EXECUTION", Application: "shop"})
 	manifest := []byte("kind: ConfigMap\nmetadata: {name: s, namespace: web}\ndata: {password: hunter2}\n")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifest}}}
@@ -37,7 +37,7 @@ func testHistoryRows(t *testing.T, d *storetest.DB) {
 			Message: "error when applying patch:\n{\"data\":{\"password\":\"hunter2\"}}\nto:\nResource: \"/v1, Resource=secrets\", Name: \"s\"\nfor: \"STDIN\": failed calling webhook"}}},
 		{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"},
 	} {
-		ended := w.runAsync(ctx, "a", apply, true, io.Discard)
+		ended := w.runAsync(ctx, "a", apply, call.Options{IsMutation: true, Group: "prod"}, io.Discard)
 		id, _ := a.expectStart("the operation")
 		if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED { // This is the last case.
 			must.Eventually(t, waitTimeout, "the running row is stored", func() bool {
@@ -49,7 +49,7 @@ func testHistoryRows(t *testing.T, d *storetest.DB) {
 		must.Receive(t, waitTimeout, "the operation", ended)
 	}
 	if r := must.Receive(t, waitTimeout, "the operation without an agent",
-		w.runAsync(t.Context(), "b", newGet("x"), false, io.Discard)); r.err == nil {
+		w.runAsync(t.Context(), "b", newGet("x"), call.Options{Group: "prod"}, io.Discard)); r.err == nil {
 		t.Error("got no error, although no agent serves b")
 	}
 	must.Eventually(t, waitTimeout, "all are stored", func() bool {

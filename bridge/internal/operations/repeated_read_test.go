@@ -14,7 +14,8 @@ func testRepeatedReadIsNotRecorded(t *testing.T, d *storetest.DB) {
 	a := w.connect("s", "i", "a")
 	// The mutation is last, so its row shows that the history has processed both operations.
 	for _, mutation := range []bool{false, true} {
-		ended := w.runAsync(call.WithRepeatedRead(t.Context()), "a", newGet("x"), mutation, io.Discard)
+		ended := w.runAsync(t.Context(), "a", newGet("x"), call.Options{IsMutation: mutation, IsRepeatedRead: true},
+			io.Discard)
 		id, _ := a.expectStart("the operation")
 		a.sendOutcome(id, doneOutcome())
 		must.NoError(t, must.Receive(t, waitTimeout, "the operation", ended).err)

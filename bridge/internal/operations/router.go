@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -66,6 +67,8 @@ type operationRecord struct {
 	// mayTouchSecret reports whether the operation may involve a Secret, in which case the cluster's messages are
 	// redacted. A nil function counts as true.
 	mayTouchSecret func() bool
+	// group is the group through which the operation was sent, or "".
+	group string
 }
 
 // Config configures a Router.
@@ -233,12 +236,15 @@ const maxOperationBytes = limits.OperationBytes
 //   - the error from writing to output, in which case the operation was canceled.
 //
 // If op may touch a Secret, the outcome's messages omit the objects and values that the cluster quoted.
-func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
+	mutation := opts.IsMutation
+	record := operationRecord{account: account, group: opts.Group, mutation: mutation, ctx: ctx}
 	// Reject dry runs too, so that a group detects a frozen member before it changes any member.
-	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil && !call.IsPreview(ctx)) {
+	if r.cfg.CheckFreeze != nil && (mutation || op.GetRehearsal() != nil && !opts.IsPreview) {
 		if err := r.cfg.CheckFreeze(account); err != nil {
-			r.recordRejection(operationRecord{account: account, mutation: mutation, err: err, ctx: ctx}, op)
+			record.err = err
+			r.recordRejection(record, op)
 			return nil, err
 		}
 	}
@@ -263,7 +269,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		deadline = start.Add(defaultTimeout)
 	}
 	request := link.Request{
-		ID:         OperationIDFrom(ctx),
+		ID:         cmp.Or(opts.OperationID, newID()),
 		Account:    account,
 		Operation:  op,
 		Mutation:   mutation,
@@ -271,7 +277,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		AbsentWait: wait,
 		Spread:     r.cfg.IsDistributed != nil && r.cfg.IsDistributed(account),
 	}
-	record := operationRecord{id: request.ID, account: account, mutation: mutation, receivedAt: start, ctx: ctx}
+	record.id, record.receivedAt = request.ID, start
 	c := &pendingCall{wake: make(chan struct{}, 1)}
 	var err error
 	r.updateTracker(func(now time.Time) {
@@ -305,7 +311,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 		record.agentName = r.agentName(c)
 	}
 	record.sentAt, record.resultAt, record.respondedAt = finished.Sent, finished.Told, time.Now()
-	if mutation || !call.IsRepeatedRead(ctx) {
+	if mutation || !opts.IsRepeatedRead {
 		r.cfg.History.recordEnd(record)
 		r.metrics.observe(record)
 	}
@@ -408,23 +414,6 @@ func (r *Router) removeCall(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.pendingCalls, id)
-}
-
-type operationIDKey struct{}
-
-// WithOperationID sets the ID of the single operation that is run with the returned context. An ID must never be
-// reused: an agent process that has already seen a mutation with this ID returns the earlier result instead of running
-// the mutation.
-func WithOperationID(ctx context.Context, id string) context.Context {
-	return context.WithValue(ctx, operationIDKey{}, id)
-}
-
-// OperationIDFrom returns the ID that WithOperationID stored in ctx, or a new ID if there is none.
-func OperationIDFrom(ctx context.Context) string {
-	if id, ok := ctx.Value(operationIDKey{}).(string); ok {
-		return id
-	}
-	return newID()
 }
 
 func newID() string {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -44,7 +45,7 @@ func TestRouter_WithDatabase(t *testing.T) {
 func testMutationWaitsForAgent(t *testing.T, d *storetest.DB) {
 	const agentWait = 1200 * time.Millisecond
 	w := newFixture(t, d, agentWait)
-	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", newGet("x"), true, io.Discard))
+	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard))
 	var disconnected *DisconnectedError
 	if !errors.As(r.err, &disconnected) || !disconnected.NotStarted() || disconnected.WaitDuration < agentWait {
 		t.Fatalf("%v, %+v", r.outcome, r.err)
@@ -59,11 +60,11 @@ func testMutationWaitsForAgent(t *testing.T, d *storetest.DB) {
 
 func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
-	r := must.Receive(t, waitTimeout, "the read", w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard))
+	r := must.Receive(t, waitTimeout, "the read", w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard))
 	if r.err == nil || !strings.Contains(r.err.Error(), "did not wait") {
 		t.Errorf("a read: %v", r.err)
 	}
-	change := w.runAsync(t.Context(), "a", newGet("x"), true, io.Discard)
+	change := w.runAsync(t.Context(), "a", newGet("x"), asMutation, io.Discard)
 	a := w.connect("s", "i", "a")
 	id, _ := a.expectStart("the change, which has waited")
 	a.sendOutcome(id, doneOutcome())
@@ -74,7 +75,7 @@ func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 	// A read does wait for an agent that disconnected recently.
 	w.CloseStream("s")
 	w.directory.RemoveSession("s")
-	read := w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard)
+	read := w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 	a = w.connect("s2", "i", "a")
 	id, _ = a.expectStart("the read, which has waited")
 	a.sendOutcome(id, doneOutcome())
@@ -89,14 +90,15 @@ func testDeadlineBeforeAgentConnects(t *testing.T, d *storetest.DB) {
 	defer cancel()
 	var disconnected *DisconnectedError
 	if r := must.Receive(t, waitTimeout, "the end",
-		w.runAsync(ctx, "a", newGet("x"), true, io.Discard)); !errors.As(r.err, &disconnected) {
+		w.runAsync(ctx, "a", newGet("x"), asMutation, io.Discard)); !errors.As(r.err, &disconnected) {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
 }
 
 func testUnknownAccount(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
-	if _, err := w.Run(t.Context(), "zz", newGet("x"), true, io.Discard); !errors.Is(err, ErrUnknownAccount) ||
+	if _, err := w.Run(t.Context(), "zz", newGet("x"), call.Options{IsMutation: true}, io.Discard); !errors.Is(err,
+		ErrUnknownAccount) ||
 		!strings.Contains(err.Error(), `"zz"`) {
 		t.Error(err)
 	}
@@ -117,7 +119,7 @@ func testSlowCaller(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
 	a := w.connect("s", "i", "a", "b")
 	slow := &blockingWriter{unblock: make(chan struct{})}
-	ended := w.runAsync(t.Context(), "a", newGet("slow"), false, slow)
+	ended := w.runAsync(t.Context(), "a", newGet("slow"), asRead, slow)
 	id, start := a.expectStart("the slow operation")
 	window := int(start.GetOutputCredit())
 	content := bytes.Repeat([]byte("0123456789abcdef"), 3*window/16)
@@ -127,7 +129,7 @@ func testSlowCaller(t *testing.T, d *storetest.DB) {
 		a.sendOutput(id, sent, content[sent:sent+chunkSize])
 	}
 	for _, account := range []string{"a", "b"} {
-		quick := w.runAsync(t.Context(), account, newGet("quick"), false, io.Discard)
+		quick := w.runAsync(t.Context(), account, newGet("quick"), asRead, io.Discard)
 		other, _ := a.expectStart("another operation")
 		a.sendOutput(other, 0, []byte("x"))
 		a.sendOutcome(other, doneOutcome())
@@ -164,9 +166,9 @@ func testCallerDisconnects(t *testing.T, d *storetest.DB) {
 	invariant.AtMostOnce(t)
 	w := newFixture(t, d, time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
-	waiting := w.runAsync(ctx, "b", newGet("x"), true, io.Discard) // No agent serves b.
+	waiting := w.runAsync(ctx, "b", newGet("x"), asMutation, io.Discard) // No agent serves b.
 	a := w.connect("s", "i", "a")
-	ended := w.runAsync(ctx, "a", newGet("x"), true, io.Discard)
+	ended := w.runAsync(ctx, "a", newGet("x"), asMutation, io.Discard)
 	id, _ := a.expectStart("the operation")
 	cancel()
 	if f := a.nextFrame("its cancellation"); f.GetId() != id || f.GetCancel().GetReason() == "" {
@@ -192,7 +194,7 @@ func (failingWriter) Write([]byte) (int, error) { return 0, errConnectionReset }
 func testOutputWriteFails(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
-	ended := w.runAsync(t.Context(), "a", newGet("x"), false, failingWriter{})
+	ended := w.runAsync(t.Context(), "a", newGet("x"), asRead, failingWriter{})
 	id, _ := a.expectStart("the operation")
 	a.sendOutput(id, 0, []byte("x"))
 	if f := a.nextFrame("its cancellation"); f.GetCancel() == nil {
@@ -209,7 +211,7 @@ func testDeadline(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
 	deadlineCtx, expire := must.WithManualDeadline(t.Context())
-	ended := w.runAsync(deadlineCtx, "a", newGet("x"), true, io.Discard)
+	ended := w.runAsync(deadlineCtx, "a", newGet("x"), asMutation, io.Discard)
 	id, start := a.expectStart("the operation")
 	if remaining := time.Duration(start.GetDeadlineMs()) * time.Millisecond; remaining < time.Minute ||
 		remaining > time.Hour {
@@ -225,7 +227,7 @@ func testDeadline(t *testing.T, d *storetest.DB) {
 	}
 	// If the agent does not respond, the outcome is unknown.
 	ctx, cancel := context.WithCancel(t.Context())
-	ended = w.runAsync(ctx, "a", newGet("x"), true, io.Discard)
+	ended = w.runAsync(ctx, "a", newGet("x"), asMutation, io.Discard)
 	id, _ = a.expectStart("the operation")
 	cancel()
 	a.nextFrame("its cancellation")
@@ -244,7 +246,7 @@ func testAgentReconnects(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
 	var got bytes.Buffer
-	ended := w.runAsync(t.Context(), "a", newGet("x"), true, &got)
+	ended := w.runAsync(t.Context(), "a", newGet("x"), asMutation, &got)
 	id, _ := a.expectStart("the operation")
 	a.sendOutput(id, 0, []byte("before "))
 	w.CloseStream("s")
@@ -270,7 +272,7 @@ func testAgentReconnects(t *testing.T, d *storetest.DB) {
 func testOnlyTargetSessionIsNotified(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, time.Hour)
 	a, b := w.connect("sa", "ia", "a"), w.connect("sb", "ib", "b")
-	ended := w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard)
+	ended := w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 	id, _ := a.expectStart("the operation")
 	a.sendOutput(id, 0, []byte("x"))
 	a.sendOutcome(id, doneOutcome())
@@ -287,7 +289,7 @@ func testBusyRouterAcknowledgesResults(t *testing.T, d *storetest.DB) {
 	a := w.connect("s", "i", "a")
 	var ids []string
 	for range minBusyCalls + 2 {
-		w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard)
+		w.runAsync(t.Context(), "a", newGet("x"), asRead, io.Discard)
 		id, _ := a.expectStart("the operation")
 		ids = append(ids, id)
 	}

@@ -18,12 +18,12 @@ type FreezeGuard struct {
 }
 
 // Run implements call.Runner.
-func (g FreezeGuard) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (g FreezeGuard) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	if mutation && g.Freezes.Check(account) != nil {
-		return g.Router.Run(ctx, account, op, mutation, output)
+	if opts.IsMutation && g.Freezes.Check(account) != nil {
+		return g.Router.Run(ctx, account, op, opts, output)
 	}
-	return g.GroupRunner.Run(ctx, account, op, mutation, output)
+	return g.GroupRunner.Run(ctx, account, op, opts, output)
 }
 
 // CountingRunner counts the operations that callers send to Router. Operations that other bridges relay are not
@@ -37,8 +37,8 @@ type CountingRunner struct {
 func (c *CountingRunner) Count() uint64 { return c.count.Load() }
 
 // Run counts an operation and runs it.
-func (c *CountingRunner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (c *CountingRunner) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	c.count.Add(1)
-	return c.Router.Run(ctx, account, op, mutation, output)
+	return c.Router.Run(ctx, account, op, opts, output)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -41,7 +42,7 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 		{newApply("kind: ConfigMap\n---\nkind: Secret\n"), failure("Conflict"), "Conflict " + omitted},
 		{newApply(`{"kind":"ConfigMap"}`), failure("Invalid"), `Invalid patch: Invalid value: "hunter2"`},
 	} {
-		ended := w.runAsync(t.Context(), "a", c.op, c.op != dryRun, io.Discard)
+		ended := w.runAsync(t.Context(), "a", c.op, call.Options{IsMutation: c.op != dryRun}, io.Discard)
 		id, _ := agent.expectStart("the operation")
 		agent.sendOutcome(id, c.outcome)
 		got := must.Receive(t, waitTimeout, "the operation", ended).outcome

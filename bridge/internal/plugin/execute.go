@@ -79,9 +79,6 @@ func (s *Server) runCommand(ctx context.Context, m *clouddriverv1.ExecuteRequest
 	if m.GetPlanning() != nil {
 		return s.planningRead(ctx, m, op, mutation, out)
 	}
-	ctx = call.WithResumption(ctx, call.Resumption{Token: m.GetResume(), SendToken: func(resume string) {
-		_ = out.sendFrame(&clouddriverv1.ExecuteResponse{Resume: resume})
-	}})
 	outcome, health, err := s.runWithRecover(ctx, m, op, mutation, out)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = &timeoutError{account: m.GetAccount(), timeout: timeout, isMutation: mutation, err: err}

@@ -26,11 +26,11 @@ func TestExecute_RunsCommandAndRespondsLikeKubectl(t *testing.T) {
 	var seen string
 	start := time.Now()
 	e := startServer(t, newFakeRegistry(newAccount("prod")),
-		runnerFunc(func(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+		runnerFunc(func(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 			output io.Writer) (*linkv1.Outcome, error) {
 			deadline, _ := ctx.Deadline()
 			seen = fmt.Sprint(account, " ", op.GetApply().GetServerSide(), " ", string(op.GetApply().GetManifests()),
-				" ", mutation, " ", call.CallerOf(ctx), " ", deadline.Sub(start) > 50*time.Second)
+				" ", opts.IsMutation, " ", call.CallerOf(ctx), " ", deadline.Sub(start) > 50*time.Second)
 			_, _ = output.Write([]byte(`{"kind":"ConfigMap"}`))
 			o := doneOutcome()
 			o.Warnings = []string{"careful"}
@@ -62,8 +62,8 @@ func TestExecute_ReportsFailuresAsExitCodes(t *testing.T) {
 		"stopped": {&linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "deadline"}, nil},
 	}
 	e := startServer(t, newFakeRegistry(newAccount("a")),
-		runnerFunc(func(_ context.Context, _ string, op *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome,
-			error) {
+		runnerFunc(func(_ context.Context, _ string, op *linkv1.Operation, _ call.Options,
+			_ io.Writer) (*linkv1.Outcome, error) {
 			o := outcomes[op.GetGet().GetName()+op.GetDelete().GetName()]
 			return o.outcome, o.err
 		}))
@@ -114,7 +114,7 @@ func TestExecute_WaitsForAccountsToLoad(t *testing.T) {
 	r.set(false)
 	lookedUp := make(chan struct{})
 	r.onFirstFind = func() { close(lookedUp) }
-	e := startServer(t, r, runnerFunc(func(context.Context, string, *linkv1.Operation, bool,
+	e := startServer(t, r, runnerFunc(func(context.Context, string, *linkv1.Operation, call.Options,
 		io.Writer) (*linkv1.Outcome, error) {
 		return doneOutcome(), nil
 	}))
@@ -131,7 +131,7 @@ func TestExecute_ListsNamespacesWithoutAgent(t *testing.T) {
 	unreachable := newAccount("unreachable")
 	unreachable.ClusterInfo = &linkv1.Facts{Problem: "dial tcp 10.0.0.1:443: i/o timeout"}
 	e := startServer(t, newFakeRegistry(newAccount("seen", "default", "demo"), newAccount("new"), unreachable),
-		runnerFunc(func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome, error) {
+		runnerFunc(func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
 			t.Error("the operation was sent to the agent")
 			return doneOutcome(), nil
 		}))
@@ -165,8 +165,8 @@ func TestExecute_StreamsOutput(t *testing.T) {
 	first, rest := bytes.Repeat([]byte("a"), 10), bytes.Repeat([]byte("b"), 5*maxFrameBytes/2)
 	proceed := make(chan struct{})
 	e := startServer(t, newFakeRegistry(newAccount("a")),
-		runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, _ bool, output io.Writer) (*linkv1.Outcome,
-			error) {
+		runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, _ call.Options,
+			output io.Writer) (*linkv1.Outcome, error) {
 			_, _ = output.Write(first)
 			<-proceed
 			_, _ = output.Write(rest)
@@ -194,7 +194,7 @@ func TestExecute_StreamsOutput(t *testing.T) {
 func TestExecute_SendsKeepAliveFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		body := recordResponse(t.Context(), t, newFakeRegistry(newAccount("a")),
-			runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, _ bool,
+			runnerFunc(func(_ context.Context, _ string, _ *linkv1.Operation, _ call.Options,
 				output io.Writer) (*linkv1.Outcome, error) {
 				time.Sleep(2*keepAliveInterval + time.Second)
 				_, _ = output.Write([]byte("late"))
@@ -220,8 +220,8 @@ func TestExecute_SendsKeepAliveFrames(t *testing.T) {
 func TestExecute_CancelsWhenCallerDisconnects(t *testing.T) {
 	started, canceled := make(chan struct{}), make(chan struct{})
 	e := startServer(t, newFakeRegistry(newAccount("a")),
-		runnerFunc(func(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome,
-			error) {
+		runnerFunc(func(ctx context.Context, _ string, _ *linkv1.Operation, _ call.Options,
+			_ io.Writer) (*linkv1.Outcome, error) {
 			close(started)
 			<-ctx.Done()
 			close(canceled)
@@ -247,7 +247,7 @@ func TestExecute_CancelsWhenCallerDisconnects(t *testing.T) {
 
 func TestExecute_RecoversFromPanic(t *testing.T) {
 	e := startServer(t, newFakeRegistry(newAccount("a")),
-		runnerFunc(func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome, error) {
+		runnerFunc(func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
 			panic("oh")
 		}))
 	if x := e.execute(executeRequest("a", "delete", "pod", "x")); x.exit != "code=1 killed=<nil>" ||

@@ -97,12 +97,12 @@ func (r *fakeRegistry) set(complete bool, all ...call.Account) {
 	r.changed = make(chan struct{})
 }
 
-type runnerFunc func(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+type runnerFunc func(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error)
 
-func (r runnerFunc) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (r runnerFunc) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	return r(ctx, account, op, mutation, output)
+	return r(ctx, account, op, opts, output)
 }
 
 func newAccount(name string, namespaces ...string) call.Account {

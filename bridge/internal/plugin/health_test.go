@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -23,8 +24,8 @@ func (fakeHealthChecker) CheckHealth(_ context.Context, account string, _ *linkv
 }
 
 func TestExecute_ChecksHealthOnlyOfOneRequestedResource(t *testing.T) {
-	runner := fakeHealthChecker{func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
-		error) {
+	runner := fakeHealthChecker{func(context.Context, string, *linkv1.Operation, call.Options,
+		io.Writer) (*linkv1.Outcome, error) {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, nil
 	}}
 	for _, c := range []struct {

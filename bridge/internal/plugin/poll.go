@@ -77,7 +77,7 @@ func (s *Server) listInPollSlot(ctx context.Context, account string, op *linkv1.
 	case <-ctx.Done():
 		return nil, fmt.Errorf("no poll slot was free: %w", ctx.Err())
 	}
-	ctx, cancel := context.WithTimeout(call.WithRepeatedRead(ctx), pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	return s.listServedKinds(ctx, account, op, output)
 }
@@ -117,7 +117,7 @@ func joinDistinctLines(text string) string {
 func (s *Server) listServedKinds(ctx context.Context, account string, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, error) {
 	for {
-		outcome, err := s.opts.Runner.Run(ctx, account, op, false, output)
+		outcome, err := s.opts.Runner.Run(ctx, account, op, call.Options{IsRepeatedRead: true}, output)
 		i := indexOfUnknownKind(op.GetList().GetKinds(), outcome)
 		if err != nil || i < 0 {
 			return outcome, err

@@ -32,9 +32,9 @@ func listOf(kinds ...string) *linkv1.Operation {
 }
 
 func TestPoll_OmitsKindsThatTheClusterDoesNotServe(t *testing.T) {
-	s := newPollingServer(t, func(ctx context.Context, _ string, op *linkv1.Operation, _ bool,
+	s := newPollingServer(t, func(ctx context.Context, _ string, op *linkv1.Operation, opts call.Options,
 		output io.Writer) (*linkv1.Outcome, error) {
-		if !call.IsRepeatedRead(ctx) {
+		if !opts.IsRepeatedRead {
 			t.Error("the poll would get a history entry")
 		}
 		for _, kind := range op.GetList().GetKinds() {
@@ -62,12 +62,12 @@ func TestPoll_WaitsForASlotUnlessItIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var started atomic.Int32
 		finish := make(chan struct{})
-		s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
-			error) {
-			started.Add(1)
-			<-finish
-			return doneOutcome(), nil
-		})
+		s := newPollingServer(t,
+			func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
+				started.Add(1)
+				<-finish
+				return doneOutcome(), nil
+			})
 		for range maxConcurrentPolls + 1 {
 			go func() { _, _ = s.runPoll(t.Context(), "prod", listOf("pod"), io.Discard) }()
 		}
@@ -128,7 +128,7 @@ func TestAccountToProto_LetsClouddriverPollAccountsButNotGroups(t *testing.T) {
 }
 
 func TestPoll_FailsIfDiscoveryFailed(t *testing.T) {
-	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome,
 		error) {
 		return doneOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: "Widget.example.com",
 			DiscoveryFailed: true}), nil
@@ -144,7 +144,7 @@ func TestPoll_FailsIfDiscoveryFailed(t *testing.T) {
 
 func TestPoll_LeavesHalfOfTheCommandsToDeploys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newPollingServer(t, func(ctx context.Context, _ string, _ *linkv1.Operation, _ bool,
+		s := newPollingServer(t, func(ctx context.Context, _ string, _ *linkv1.Operation, _ call.Options,
 			_ io.Writer) (*linkv1.Outcome, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -169,7 +169,7 @@ func TestPoll_LeavesHalfOfTheCommandsToDeploys(t *testing.T) {
 
 func TestPoll_FailingAccountDoesNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newPollingServer(t, func(ctx context.Context, account string, _ *linkv1.Operation, _ bool,
+		s := newPollingServer(t, func(ctx context.Context, account string, _ *linkv1.Operation, _ call.Options,
 			_ io.Writer) (*linkv1.Outcome, error) {
 			if account == "hanging" {
 				<-ctx.Done()
@@ -192,7 +192,7 @@ func TestPoll_FailingAccountDoesNotDelayOthers(t *testing.T) {
 func TestPollProblem_ShowsEachLineOnceWithTheFix(t *testing.T) {
 	denied := &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Code: 403, Reason: "Forbidden",
 		Message: "pods is forbidden: no access"}
-	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome,
+	s := newPollingServer(t, func(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome,
 		error) {
 		return doneOutcome(denied, denied, denied), nil
 	})

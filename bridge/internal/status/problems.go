@@ -97,7 +97,7 @@ func (m *Monitor) PluginStatus() plugin.Status {
 		AgentCount:            len(m.opts.Sessions.Sessions()),
 		AccountCount:          all,
 		ConnectedAccountCount: connected,
-		Problems:              append(m.Problems(), m.opts.Groups.Problems()...),
+		Problems:              append(m.Problems(), m.opts.Groups.Inspector.Problems()...),
 	}
 }
 

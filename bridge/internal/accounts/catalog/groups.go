@@ -18,7 +18,7 @@ type RegistryWithGroups struct {
 func (w RegistryWithGroups) List() (all []accounts.Account, revision string, complete bool) {
 	all, revision, complete = w.Registry.List()
 	all = slices.Clone(all)
-	for _, g := range w.Groups.GroupAccounts() {
+	for _, g := range w.Groups.Directory.GroupAccounts() {
 		all = append(all, accounts.Account{Declaration: g.Declaration})
 	}
 	return all, revision, complete

@@ -20,7 +20,7 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 		return nil
 	}
 	spec, found := g.Registry.Find(name)
-	if !found || !g.Groups.IsVisible(withVisibility(ctx), &spec) {
+	if !found || !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
 	return newGroupAuthorizer(ctx)(spec)
@@ -51,7 +51,7 @@ func (g *GroupsHandler) AuthorizeFreeze(ctx context.Context, pattern string) err
 	if _, isGroup := g.Registry.Find(pattern); !isGroup {
 		return nil
 	}
-	if _, isAccount := g.Groups.Accounts.Find(ctx, pattern); isAccount {
+	if _, isAccount := g.Groups.Directory.Accounts.Find(ctx, pattern); isAccount {
 		return nil
 	}
 	return g.Authorize(ctx, pattern)

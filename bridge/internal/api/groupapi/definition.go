@@ -26,7 +26,7 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	preview, err := g.Groups.PreviewDefinition(withVisibility(ctx), &change.Spec)
+	preview, err := g.Groups.Inspector.PreviewDefinition(visibilityOf(ctx), &change.Spec)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -43,7 +43,7 @@ func (g *GroupsHandler) GetGroupDefinition(
 ) (*connect.Response[adminv1.GetGroupDefinitionResponse], error) {
 	spec, row, err := g.Registry.Load(ctx, r.Msg.GetName())
 	exists := err == nil || errors.Is(err, group.ErrUnreadableDefinition)
-	if exists && !g.Groups.IsVisible(withVisibility(ctx), &spec) {
+	if exists && !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
 		err = fmt.Errorf("group %q: %w", r.Msg.GetName(), group.ErrNoDynamicGroup)
 	}
 	if err != nil {

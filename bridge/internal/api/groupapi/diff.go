@@ -18,12 +18,12 @@ import (
 // account takes precedence over a group with the same name.
 func (g *GroupsHandler) DiffManifests(ctx context.Context,
 	r *connect.Request[adminv1.DiffManifestsRequest]) (*connect.Response[adminv1.DiffManifestsResponse], error) {
-	name, compare := r.Msg.GetAccount(), g.Groups.DiffAccount
+	name, compare := r.Msg.GetAccount(), g.Groups.Comparer.DiffAccount
 	if name == "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("account is required"))
 	}
-	complete := g.Groups.Accounts.IsComplete()
-	if _, isAccount := g.Groups.Accounts.Find(ctx, name); !isAccount {
+	complete := g.Groups.Directory.Accounts.IsComplete()
+	if _, isAccount := g.Groups.Directory.Accounts.Find(ctx, name); !isAccount {
 		switch isGroup, err := g.AuthorizeCommand(ctx, name); {
 		case err != nil:
 			return nil, err
@@ -33,7 +33,7 @@ func (g *GroupsHandler) DiffManifests(ctx context.Context,
 		case !isGroup:
 			return nil, respond.Unavailable(errors.New("the bridge has not loaded all accounts yet"))
 		}
-		compare = g.Groups.DiffGroup
+		compare = g.Groups.Comparer.DiffGroup
 	}
 	report, err := compare(withCaller(ctx), name, r.Msg.GetManifests(), r.Msg.GetNamespace())
 	if err != nil {
@@ -48,7 +48,7 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
 		return nil, err
 	}
-	report, err := g.Groups.Drift(withCaller(ctx), r.Msg.GetGroup(), r.Msg.GetAccounts())
+	report, err := g.Groups.Comparer.Drift(withCaller(ctx), visibilityOf(ctx), r.Msg.GetGroup(), r.Msg.GetAccounts())
 	if err != nil {
 		return nil, comparisonError(err)
 	}
@@ -58,7 +58,7 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 // withCaller returns a context whose operations are recorded for, and impersonate, the caller of the admin API.
 func withCaller(ctx context.Context) context.Context {
 	caller := admin.CallerFromContext(ctx)
-	return call.WithCaller(withVisibility(ctx), call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
+	return call.WithCaller(ctx, call.Caller{User: caller.Name, DisplayName: caller.DisplayName})
 }
 
 func comparisonError(err error) error {

@@ -22,7 +22,6 @@ type GroupsHandler struct {
 	Groups   *group.Groups
 	Breaker  *group.CircuitBreaker
 	Registry *group.Registry
-	Syncs    *group.BackgroundSyncs
 }
 
 // ListGroups returns the visible groups with their waves and their last rollout.
@@ -58,7 +57,7 @@ func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) err
 		return nil
 	}
 	definition, err := json.Marshal(spec.Definition())
-	msg.EffectiveDefinition, msg.Freeze = string(definition), g.Groups.DescribeFreeze(spec.Name)
+	msg.EffectiveDefinition, msg.Freeze = string(definition), g.Groups.Guard.DescribeFreeze(spec.Name)
 	msg.CanManage = newGroupAuthorizer(ctx)(spec) == nil
 	return err
 }
@@ -98,9 +97,10 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	case m.GetNoWait() && m.GetDryRun():
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no_wait cannot be combined with dry_run"))
 	case m.GetNoWait():
-		rolloutID, result, err = g.Syncs.Start(ctx, m.GetGroup(), m.GetAccounts(), caller.Invalidated)
+		rolloutID, result, err = g.Groups.Syncer.Start(ctx, visibilityOf(ctx), m.GetGroup(), m.GetAccounts(),
+			caller.Invalidated)
 	default:
-		result, err = g.Groups.Sync(ctx, m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+		result, err = g.Groups.Syncer.Sync(ctx, visibilityOf(ctx), m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	}
 	switch {
 	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
@@ -131,8 +131,8 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	response := &adminv1.SetGroupResponse{Warnings: g.Groups.DefinitionWarnings(name)}
-	for _, s := range g.Groups.States() {
+	response := &adminv1.SetGroupResponse{Warnings: g.Groups.Inspector.DefinitionWarnings(name)}
+	for _, s := range g.Groups.Inspector.States() {
 		if s.Name == name {
 			response.WaveProblem = s.WaveProblem
 		}

@@ -85,7 +85,7 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 	}
 	snapshot := &unresolvedSnapshot{readAt: time.Now(), isTruncated: len(halted) > maxProblemRollouts}
 	for _, r := range halted[:min(len(halted), maxProblemRollouts)] {
-		list, err := h.Groups.Rollouts(ctx, r.Group, r.ID, 1)
+		list, err := h.Groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
 		if err != nil && !errors.Is(err, group.ErrNoGroup) {
 			return nil, err
 		}

@@ -19,7 +19,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		return nil, err
 	}
 	ctx = withCaller(ctx)
-	status, err := g.Groups.RollBack(ctx, m.GetGroup(),
+	status, err := g.Groups.Restorer.RollBack(ctx, visibilityOf(ctx), m.GetGroup(),
 		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait()})
 	if err != nil {

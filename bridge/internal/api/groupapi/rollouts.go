@@ -31,7 +31,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	if err := validateListRollouts(m); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	list, hasMore, err := g.Groups.ListRollouts(withVisibility(ctx), group.RolloutQuery{
+	list, hasMore, err := g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), group.RolloutQuery{
 		Group: m.GetGroup(), AllGroups: m.GetAllGroups(), ID: m.GetId(), State: m.GetState(), BeforeID: m.GetBeforeId(),
 		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
 	})
@@ -97,7 +97,7 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
 		return nil, err
 	}
-	result, err := g.Groups.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
+	result, err := g.Groups.Supervisor.Abort(ctx, r.Msg.GetGroup(), r.Msg.GetId(), admin.CallerFromContext(ctx).Actor())
 	if err != nil {
 		return nil, rolloutError(err)
 	}
@@ -120,9 +120,9 @@ func rolloutError(err error) error {
 
 // lastRollout returns the newest visible rollout of a group, or nil if there is none.
 func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
-	list, err := g.Groups.Rollouts(ctx, name, "", 1)
-	if ctx = withVisibility(ctx); len(list) > 0 && !group.CanViewMembers(ctx, list[0].Members) {
-		list, _, err = g.Groups.ListRollouts(ctx, group.RolloutQuery{Group: name, Limit: 1})
+	list, err := g.Groups.Statuses.Rollouts(ctx, name, "", 1)
+	if len(list) > 0 && !group.CanViewMembers(visibilityOf(ctx), list[0].Members) {
+		list, _, err = g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), group.RolloutQuery{Group: name, Limit: 1})
 	}
 	for _, s := range list {
 		rollback := rollbackToProto(s.Group, s.Rollback)

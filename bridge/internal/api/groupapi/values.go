@@ -13,7 +13,7 @@ import (
 // ListGroupValues returns the values that the members of a group get.
 func (g *GroupsHandler) ListGroupValues(ctx context.Context,
 	r *connect.Request[adminv1.ListGroupValuesRequest]) (*connect.Response[adminv1.ListGroupValuesResponse], error) {
-	list, err := g.Groups.ListValues(r.Msg.GetGroup())
+	list, err := g.Groups.Inspector.ListValues(r.Msg.GetGroup())
 	if !visibleGroups(ctx, g.Groups)[r.Msg.GetGroup()] {
 		err = fmt.Errorf("group %q: %w", r.Msg.GetGroup(), group.ErrNoGroup)
 	}

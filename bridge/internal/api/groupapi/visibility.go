@@ -8,23 +8,23 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group"
 )
 
-// withVisibility returns a context in which package group hides what the caller of the admin API cannot see.
-func withVisibility(ctx context.Context) context.Context {
+// visibilityOf returns the accounts that the caller of the admin API can see.
+func visibilityOf(ctx context.Context) group.Visibility {
 	if visibility := admin.VisibilityFromContext(ctx); visibility.IsLimited() {
-		return group.WithVisibility(ctx, visibility.Includes)
+		return visibility.Includes
 	}
-	return ctx
+	return nil
 }
 
 // visibleGroups returns true for the name of each existing group that the caller can see.
 func visibleGroups(ctx context.Context, groups *group.Groups) map[string]bool {
-	return groups.Visibilities(admin.VisibilityFromContext(ctx).Includes)
+	return groups.Directory.Visibilities(admin.VisibilityFromContext(ctx).Includes)
 }
 
 // VisibleStates returns the state of each group that the caller can see.
 func VisibleStates(ctx context.Context, groups *group.Groups) []group.State {
 	// Read the states first, so that they cannot have a hidden member that joined after the check.
-	states := groups.States()
+	states := groups.Inspector.States()
 	isVisible := visibleGroups(ctx, groups)
 	return slices.DeleteFunc(states, func(s group.State) bool { return !isVisible[s.Name] })
 }

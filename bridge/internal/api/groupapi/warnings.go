@@ -47,7 +47,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 		return nil, err
 	}
 	for _, r := range halted[:min(len(halted), maxWarnings)] {
-		list, err := groups.Rollouts(ctx, r.Group, r.ID, 1)
+		list, err := groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
 		if err != nil && !errors.Is(err, group.ErrNoGroup) {
 			return warnings, err
 		}
@@ -86,7 +86,8 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 	}
 	var visible []store.RolloutSummary
 	for _, r := range halted {
-		switch _, _, err := groups.ListRollouts(withVisibility(ctx), group.RolloutQuery{AllGroups: true, ID: r.ID}); {
+		switch _, _, err := groups.Statuses.ListRollouts(ctx, visibilityOf(ctx),
+			group.RolloutQuery{AllGroups: true, ID: r.ID}); {
 		case err == nil:
 			visible = append(visible, r)
 		case !errors.Is(err, group.ErrNoRollout):

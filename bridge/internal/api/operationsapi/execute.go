@@ -60,7 +60,7 @@ func (o *OperationsHandler) Execute(ctx context.Context, r *connect.Request[admi
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultExecuteTimeout))
 	defer cancel()
 	start := time.Now()
-	outcome, err := runner.Run(ctx, m.GetAccount(), op, mutation, out)
+	outcome, err := runner.Run(ctx, m.GetAccount(), op, call.Options{IsMutation: mutation}, out)
 	canceled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
 	if tokenErr := (admin.TokenInvalidatedError{}); canceled && errors.As(context.Cause(ctx), &tokenErr) {
 		err = tokenErr

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/operationsapi"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -37,8 +38,8 @@ func (fakeTokenStore) Tokens(context.Context) ([]store.Token, error) { return ni
 // blockingRunner closes itself when Run starts, and then blocks until the context is done.
 type blockingRunner chan struct{}
 
-func (e blockingRunner) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome,
-	error) {
+func (e blockingRunner) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ call.Options,
+	_ io.Writer) (*linkv1.Outcome, error) {
 	close(e)
 	<-ctx.Done()
 	return nil, ctx.Err()

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -50,8 +51,8 @@ type Accounts interface {
 
 // Runner runs an operation on an account's agent.
 type Runner interface {
-	Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool, output io.Writer) (*linkv1.Outcome,
-		error)
+	Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
+		output io.Writer) (*linkv1.Outcome, error)
 }
 
 // GroupAuthorizer authorizes kubectl commands on groups.

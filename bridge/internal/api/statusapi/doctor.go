@@ -110,7 +110,7 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 		default:
 		}
 		registered, isRegistered := s.Registry.Get(name)
-		if isRegistered && s.Groups.DescribeFreeze(name) != "" {
+		if isRegistered && s.Groups.Guard.DescribeFreeze(name) != "" {
 			target.FrozenAccounts = append(target.FrozenAccounts, name)
 		}
 		if isRegistered && registered.IsConnected() {

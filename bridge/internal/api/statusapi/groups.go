@@ -25,7 +25,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		return nil
 	}
 	groups := &doctor.GroupsStatus{}
-	if reason := groupapi.BreakerReason(ctx, s.Groups.Breaker); reason != "" {
+	if reason := groupapi.BreakerReason(ctx, s.Groups.Guard.Breaker); reason != "" {
 		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason,
 			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
@@ -34,7 +34,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			groups.UnavailableReasons = append(groups.UnavailableReasons,
 				fmt.Sprintf("group %q: %s", state.Name, state.HiddenReason))
 		}
-		if s.Groups.DescribeFreeze(state.Name) != "" {
+		if s.Groups.Guard.DescribeFreeze(state.Name) != "" {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}
 		if state.WaveProblem != "" {

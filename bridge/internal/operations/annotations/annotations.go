@@ -121,18 +121,18 @@ func patchedAnnotations(patch *linkv1.Patch) map[string]any {
 type Guard struct{ Next call.Runner }
 
 // Run implements call.Runner.
-func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	if !mutation {
-		return g.Next.Run(ctx, account, op, mutation, output)
+	if !opts.IsMutation {
+		return g.Next.Run(ctx, account, op, opts, output)
 	}
 	manifests := manifestsOf(op)
 	// Do not reject a resumed command, because an earlier attempt may have changed clusters.
-	if err := validate(manifests); err != nil && call.ResumptionOf(ctx).Token == "" {
+	if err := validate(manifests); err != nil && opts.Resumption.Token == "" {
 		return rejection(err), nil
 	}
 	warnings := Warnings(manifests)
-	outcome, err := g.Next.Run(ctx, account, op, mutation, output)
+	outcome, err := g.Next.Run(ctx, account, op, opts, output)
 	if outcome != nil && len(warnings) > 0 {
 		outcome = proto.CloneOf(outcome) // The history may still read the original.
 		outcome.Warnings = append(outcome.Warnings, warnings...)

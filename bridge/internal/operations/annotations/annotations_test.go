@@ -14,7 +14,7 @@ import (
 // fakeRunner counts the operations that reach it.
 type fakeRunner struct{ calls int }
 
-func (r *fakeRunner) Run(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome, error) {
+func (r *fakeRunner) Run(context.Context, string, *linkv1.Operation, call.Options, io.Writer) (*linkv1.Outcome, error) {
 	r.calls++
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, nil
 }
@@ -55,8 +55,9 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			next, ctx := &fakeRunner{}, call.WithResumption(t.Context(), call.Resumption{Token: c.resume})
-			outcome, err := Guard{Next: next}.Run(ctx, "prod", op, mutation, io.Discard)
+			next, opts := &fakeRunner{},
+				call.Options{IsMutation: mutation, Resumption: call.Resumption{Token: c.resume}}
+			outcome, err := Guard{Next: next}.Run(t.Context(), "prod", op, opts, io.Discard)
 			message := kubectl.ErrorMessage(op, outcome, err)
 			if !strings.Contains(message, c.want) || (message == "") != (c.want == "") ||
 				(next.calls == 1) != (c.want == "") {
@@ -79,7 +80,7 @@ func TestGuard_WarnsAboutAnnotationsWithoutEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		next := &fakeRunner{}
-		outcome, err := Guard{Next: next}.Run(t.Context(), "prod", op, mutation, io.Discard)
+		outcome, err := Guard{Next: next}.Run(t.Context(), "prod", op, call.Options{IsMutation: mutation}, io.Discard)
 		got := strings.Join(outcome.GetWarnings(), "\n")
 		if err != nil || next.calls != 1 || !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("got the warnings %q, the error %v and %d operations, want %q", got, err, next.calls, want)

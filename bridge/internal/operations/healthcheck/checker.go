@@ -49,7 +49,7 @@ func New(opts Options) *Checker {
 // object that it read to output, and returns that object's health.
 func (c *Checker) Check(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
 	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
-	first, err := c.read(ctx, account, c.WithDiagnosis(account, op))
+	first, err := c.read(ctx, account, c.WithDiagnosis(account, op), call.Options{})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,9 +92,9 @@ func (c *Checker) Report(ctx context.Context, r *Reading) *clouddriverv1.Health 
 // CountRolloutFailure counts an early failure of a member during a rollout.
 func (c *Checker) CountRolloutFailure() { c.metrics.earlyFailures.WithLabelValues(sourceRollout).Inc() }
 
-func (c *Checker) read(ctx context.Context, account string, op *linkv1.Operation) (Reading, error) {
+func (c *Checker) read(ctx context.Context, account string, op *linkv1.Operation, opts call.Options) (Reading, error) {
 	var output objectBuffer
-	outcome, err := c.opts.Runner.Run(ctx, account, op, false, &output)
+	outcome, err := c.opts.Runner.Run(ctx, account, op, opts, &output)
 	if err != nil {
 		return Reading{}, err
 	}

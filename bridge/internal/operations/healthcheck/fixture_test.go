@@ -84,11 +84,11 @@ func (a *fakeAgent) updateAfter(delay time.Duration, change func()) {
 	time.AfterFunc(delay, func() { a.update(change) })
 }
 
-func (a *fakeAgent) Run(ctx context.Context, _ string, op *linkv1.Operation, _ bool,
+func (a *fakeAgent) Run(ctx context.Context, _ string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.reads++; !call.IsRepeatedRead(ctx) {
+	if a.reads++; !opts.IsRepeatedRead {
 		a.recordedReads++
 	}
 	get := op.GetGet()

@@ -66,7 +66,7 @@ func (c *Checker) HoldRead(ctx context.Context, op *linkv1.Operation, timeout ti
 		c.metrics.heldReadsByResult.WithLabelValues(resultRejected).Inc()
 		return
 	}
-	ctx, stop := context.WithTimeout(call.WithRepeatedRead(ctx), timeout+lastReadTimeout)
+	ctx, stop := context.WithTimeout(ctx, timeout+lastReadTimeout)
 	defer stop()
 	h := &heldRead{checker: c, op: op, deadline: time.Now().Add(timeout), stop: stop, readings: readings}
 	var watchers errgroup.Group
@@ -170,7 +170,7 @@ func (h *heldRead) readNext(ctx context.Context, last *Reading, readAt time.Time
 		// Round up, so that the agent does not respond just before readAt.
 		op.GetGet().WaitAfterVersion, op.GetGet().WaitMs = last.resourceVersion, uint32(wait.Milliseconds()+1)
 	}
-	return c.read(ctx, last.Account, op)
+	return c.read(ctx, last.Account, op, call.Options{IsRepeatedRead: true})
 }
 
 // earliest returns the earliest time that is not zero, or the zero time if there is none.

@@ -23,7 +23,7 @@ func testSessionEndsDuringStart(t *testing.T, local, remote *testBridge) {
 		a.disconnect()
 		close(disconnected)
 	}))
-	result := local.runAsync(t.Context(), true, io.Discard)
+	result := local.runAsync(t.Context(), asMutation, io.Discard)
 	must.Receive(t, waitTimeout, "the end of the session", disconnected)
 	next := local.connect("s2", "j")
 	id, _ := next.expectStart("the change")

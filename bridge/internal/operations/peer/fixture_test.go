@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -289,15 +290,16 @@ type runResult struct {
 }
 
 // runAsync runs an operation on account "a" in a new goroutine.
-func (n *testBridge) runAsync(ctx context.Context, mutation bool, output io.Writer) <-chan runResult {
-	return n.runAsyncOn(ctx, "a", mutation, output)
+func (n *testBridge) runAsync(ctx context.Context, opts call.Options, output io.Writer) <-chan runResult {
+	return n.runAsyncOn(ctx, "a", opts, output)
 }
 
-func (n *testBridge) runAsyncOn(ctx context.Context, account string, mutation bool, output io.Writer) <-chan runResult {
+func (n *testBridge) runAsyncOn(ctx context.Context, account string, opts call.Options,
+	output io.Writer) <-chan runResult {
 	resultCh := make(chan runResult, 1)
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "pod", Namespace: "n", Name: "x"}}}
 	go func() {
-		outcome, err := n.router.Run(ctx, account, op, mutation, output)
+		outcome, err := n.router.Run(ctx, account, op, opts, output)
 		resultCh <- runResult{outcome, err}
 	}()
 	return resultCh
@@ -310,3 +312,6 @@ func expectSuccess(t *testing.T, what string, resultCh <-chan runResult) {
 		t.Errorf("%s: %v, %v", what, r.outcome, r.err)
 	}
 }
+
+// asRead and asMutation are the options of ordinary operations.
+var asRead, asMutation = call.Options{}, call.Options{IsMutation: true}

@@ -66,7 +66,7 @@ func testRecordsForwardedOperation(t *testing.T, local, remote *testBridge) {
 		return found
 	})
 	ctx := call.WithCaller(t.Context(), call.Caller{Execution: "01X:deploy:1", Application: "shop"})
-	resultCh := local.runAsync(call.WithGroup(ctx, "prod"), true, io.Discard)
+	resultCh := local.runAsync(ctx, call.Options{IsMutation: true, Group: "prod"}, io.Discard)
 	id, _ := a.expectStart("the operation")
 	a.complete(id)
 	expectSuccess(t, "the operation", resultCh)
@@ -80,7 +80,7 @@ func testRecordsForwardedOperation(t *testing.T, local, remote *testBridge) {
 func testForwardsCauses(t *testing.T, local, remote *testBridge) {
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	resultCh := local.runAsync(t.Context(), false, io.Discard)
+	resultCh := local.runAsync(t.Context(), asRead, io.Discard)
 	id, _ := a.expectStart("the operation")
 	want := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Causes: []*linkv1.Cause{{
 		Type: linkv1.Cause_TYPE_CRASH_LOOP, Pod: "web", Message: "crash loop", AgeMs: 30_000,
@@ -97,7 +97,7 @@ func testForwardsOperation(t *testing.T, local, remote *testBridge) {
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	for _, mutation := range []bool{false, true, true} {
 		var output bytes.Buffer
-		resultCh := local.runAsync(t.Context(), mutation, &output)
+		resultCh := local.runAsync(t.Context(), call.Options{IsMutation: mutation}, &output)
 		id, start := a.expectStart("the operation")
 		if start.GetAccount() != "a" || start.GetMutation() != mutation ||
 			start.GetOperation().GetGet().GetName() != "x" || start.GetDeadlineMs() == 0 {
@@ -114,7 +114,7 @@ func testForwardsOperation(t *testing.T, local, remote *testBridge) {
 	}
 	// Output is limited by the caller's flow control credit.
 	var output bytes.Buffer
-	resultCh := local.runAsync(t.Context(), false, &output)
+	resultCh := local.runAsync(t.Context(), asRead, &output)
 	id, start := a.expectStart("the operation")
 	chunk := strings.Repeat("x", 1<<20)
 	credit := start.GetOutputCredit()
@@ -139,17 +139,17 @@ func testDistributedMode(t *testing.T, local, remote *testBridge) {
 		return len(a.OtherBridges) == 1
 	})
 	for range 3 {
-		resultCh := local.runAsync(t.Context(), true, io.Discard)
+		resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 		id, _ := localAgent.expectStart("a change that is not shared")
 		localAgent.complete(id)
 		expectSuccess(t, "the change", resultCh)
 	}
 	local.distributed.Store(true)
 	// The first operations trigger the peer lookup. After that, each goes to the least busy agent.
-	first := local.runAsync(t.Context(), true, io.Discard)
+	first := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := localAgent.expectStart("the first change")
 	for reachedRemote, timeout := false, time.After(waitTimeout); !reachedRemote; {
-		resultCh := local.runAsync(t.Context(), true, io.Discard)
+		resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 		for responded := false; !responded; {
 			for _, a := range []fakeAgent{localAgent, remoteAgent} {
 				if f := a.NextFrame(); f.GetStart() != nil {
@@ -178,7 +178,7 @@ func testAgentMoves(t *testing.T, local, remote *testBridge) {
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	var output bytes.Buffer
-	resultCh := local.runAsync(t.Context(), true, &output)
+	resultCh := local.runAsync(t.Context(), asMutation, &output)
 	id, _ := a.expectStart("the change")
 	a.sendOutput(id, 0, "begun, ")
 	must.Eventually(t, waitTimeout, "output arrived", func() bool { return local.router.IsBusy("there/s") })
@@ -209,7 +209,7 @@ func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, re
 		return len(local.directory.OtherBridges()) == 2
 	})
 	must.Eventually(t, waitTimeout, "the session is known here", func() bool { return len(local.directory.RemoteSessions("a")) == 1 })
-	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the change")
 	d.Exec(t, "RENAME TABLE fairlead_session TO away")
 	a.disconnect()
@@ -224,7 +224,7 @@ func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, re
 	b.disconnect()
 	remote.stopServer()
 	c := third.openSession("s3", "i")
-	resultCh = local.runAsync(t.Context(), false, io.Discard)
+	resultCh = local.runAsync(t.Context(), asRead, io.Discard)
 	id, _ = c.expectStart("a read")
 	c.complete(id)
 	expectSuccess(t, "the read", resultCh)
@@ -232,7 +232,7 @@ func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, re
 	c.disconnect()
 	remote.listen(remote.address)
 	e := remote.openSession("s", "i")
-	resultCh = local.runAsync(t.Context(), false, io.Discard)
+	resultCh = local.runAsync(t.Context(), asRead, io.Discard)
 	id, _ = e.expectStart("another read")
 	e.complete(id)
 	expectSuccess(t, "the other read", resultCh)
@@ -242,7 +242,7 @@ func testRelayBreaks(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the change")
 	remote.stopServer()
 	must.Eventually(t, waitTimeout, "the relay is lost", func() bool { return !local.router.IsBusy("there/s") })
@@ -259,7 +259,7 @@ func testFinishesWhileRelayIsDown(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the change")
 	remote.stopServer()
 	must.Eventually(t, waitTimeout, "the relay is lost", func() bool { return !local.router.IsBusy("there/s") })
@@ -280,7 +280,7 @@ func testCancellation(t *testing.T, local, remote *testBridge) {
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	ctx, cancel := context.WithCancel(t.Context())
-	resultCh := local.runAsync(ctx, true, io.Discard)
+	resultCh := local.runAsync(ctx, asMutation, io.Discard)
 	id, _ := a.expectStart("the change")
 	cancel()
 	if f := a.nextFrame("the cancellation"); f.GetId() != id || f.GetCancel() == nil {
@@ -297,7 +297,7 @@ func testAccountMoves(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	resultCh := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the first change")
 	a.complete(id)
 	expectSuccess(t, "the first change", resultCh)
@@ -309,7 +309,7 @@ func testAccountMoves(t *testing.T, local, remote *testBridge) {
 		found, err := remote.store.AgentsForAccounts(t.Context(), []string{"a"})
 		return err == nil && len(found) == 1
 	})
-	resultCh = local.runAsync(t.Context(), true, io.Discard)
+	resultCh = local.runAsync(t.Context(), asMutation, io.Discard)
 	// The relay to the first agent is still open. That agent receives only the operation's ID, to check its ledger.
 	id, start := a.expectStart("the ledger query for the second change")
 	if start.GetOperation() != nil {
@@ -327,7 +327,7 @@ func testAccountMoves(t *testing.T, local, remote *testBridge) {
 	if f := a.nextFrame("received"); f.GetReceived() == nil {
 		t.Errorf("the first agent got %v", f)
 	}
-	resultCh = local.runAsync(t.Context(), true, io.Discard)
+	resultCh = local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ = b.expectStart("the third change")
 	b.complete(id)
 	expectSuccess(t, "the third change", resultCh)
@@ -346,7 +346,7 @@ func testAccountsAttachOneByOne(t *testing.T, local, remote *testBridge) {
 	})
 	resultCh, startedIDs := map[string]<-chan runResult{}, map[string]string{}
 	for _, account := range []string{"a", "b"} {
-		resultCh[account] = local.runAsyncOn(t.Context(), account, true, io.Discard)
+		resultCh[account] = local.runAsyncOn(t.Context(), account, asMutation, io.Discard)
 		startedIDs[account], _ = a.expectStart("the change of " + account)
 	}
 	a.disconnect()
@@ -368,12 +368,12 @@ func testDrainingSession(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	first := local.runAsync(t.Context(), true, io.Discard)
+	first := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the change before")
 	remote.router.Drain("s")
 	a.complete(id)
 	expectSuccess(t, "the change before", first)
-	second := local.runAsync(t.Context(), true, io.Discard)
+	second := local.runAsync(t.Context(), asMutation, io.Discard)
 	// The agent reconnects to the other bridge and receives the operation there.
 	a.disconnect()
 	b := local.connect("s2", "i")
@@ -389,10 +389,11 @@ func testInFlightOperationSurvivesDrain(t *testing.T, local, remote *testBridge)
 	invariant.AtMostOnce(t)
 	a := remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	first := local.runAsync(t.Context(), true, io.Discard)
+	first := local.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("the change before")
 	remote.router.Drain("s")
-	second, third := local.runAsync(t.Context(), true, io.Discard), local.runAsync(t.Context(), false, io.Discard)
+	second, third := local.runAsync(t.Context(), asMutation, io.Discard),
+		local.runAsync(t.Context(), asRead, io.Discard)
 	must.Eventually(t, waitTimeout, "the later operations are returned", func() bool {
 		return len(local.router.AccountsNeedingPeerLookup()) > 0
 	})
@@ -425,7 +426,7 @@ func testStaleDirectoryEntry(t *testing.T, local, remote *testBridge) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	var disconnected *operations.DisconnectedError
-	if r := must.Receive(t, waitTimeout, "the error", local.runAsync(ctx, true, io.Discard)); !errors.As(r.err,
+	if r := must.Receive(t, waitTimeout, "the error", local.runAsync(ctx, asMutation, io.Discard)); !errors.As(r.err,
 		&disconnected) ||
 		!disconnected.NotStarted() {
 		t.Errorf("%v, %v", r.outcome, r.err)
@@ -434,7 +435,7 @@ func testStaleDirectoryEntry(t *testing.T, local, remote *testBridge) {
 
 func testRejectsForeignID(t *testing.T, _, remote *testBridge) {
 	a := remote.connect("s", "i")
-	resultCh := remote.runAsync(t.Context(), true, io.Discard)
+	resultCh := remote.runAsync(t.Context(), asMutation, io.Discard)
 	id, _ := a.expectStart("its own change")
 	relay, err := remote.router.OpenRelay("s")
 	if err != nil {
