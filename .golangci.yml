@@ -107,6 +107,57 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "operations do not depend on their callers or on sessions"}
+        group:
+          files: ["**/bridge/internal/group/**", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/fairlead/fairlead/bridge/internal/group/
+            - github.com/fairlead/fairlead/bridge/internal/legacy$
+            - github.com/fairlead/fairlead/bridge/internal/operations
+            - github.com/fairlead/fairlead/bridge/internal/readiness$
+            - github.com/fairlead/fairlead/bridge/internal/store$
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "groups do not depend on their callers or on sessions"}
+        # The layers in the package comment of group. Only the layers above a package may import it.
+        group-syncer:
+          files: ["**/bridge/internal/group/*/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/syncer$, desc: "imports point down"}
+        group-deploy:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/syncer/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/deploy$, desc: "imports point down"}
+        group-restore:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/restore$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/query$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/compare$, desc: "imports point down"}
+        group-supervise:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/supervise$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/check$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/capture$, desc: "imports point down"}
+        group-desired:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/desired$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus$, desc: "imports point down"}
+        group-planset:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/planset$, desc: "imports point down"}
+        group-journal:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus,planset}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/journal$, desc: "imports point down"}
+        group-registry:
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus,planset,journal}/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/registry$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/member$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/job$, desc: "imports point down"}
         accounts:
           files:
             - "**/bridge/internal/accounts/**"

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
-	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/proto/cats"
 )
@@ -40,7 +40,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 		ApplicationsTable: b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		ClustersTable:     b.store.Dialect().TableName(b.cfg.Cache.TableNamespace, cats.Clusters, false),
 		IsPluginActive:    b.pluginCallTracker.IsPluginConnected,
-		FindGroup:         group.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
+		FindGroup:         registry.NameIndex{Store: b.store, ConfiguredSpecs: b.policies.Groups}.FindGroupName,
 		GroupNames:        b.groupNames,
 		Reconsider:        func() { b.sessionService.ReevaluateAccounts() },
 		PolicyFor:         b.policies.ForAccount,

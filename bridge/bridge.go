@@ -41,6 +41,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/config/reload"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
@@ -79,9 +80,9 @@ type Bridge struct {
 	freezes          *operations.Freezes
 	countingRunner   *operations.CountingRunner
 	groups           *group.Groups
-	circuitBreaker   *group.CircuitBreaker
+	circuitBreaker   *registry.CircuitBreaker
 	// groupRegistry holds the group definitions.
-	groupRegistry  *group.Registry
+	groupRegistry  *registry.Registry
 	peerClient     *peer.Client
 	sessionService *session.Service
 	pluginServer   *plugin.Server

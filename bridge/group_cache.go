@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// groupCache implements group.Cache.
+// groupCache implements query.Cache.
 type groupCache struct {
 	*cache.Writer
 
@@ -22,7 +22,7 @@ type groupCache struct {
 	kindStatus func(account string) (synced, pending []string)
 }
 
-// ReadRows implements group.Cache. It omits the accounts whose rows may be stale.
+// ReadRows implements query.Cache. It omits the accounts whose rows may be stale.
 func (c groupCache) ReadRows(ctx context.Context, names []string, key cats.Key,
 	found func(account string, body []byte)) error {
 	inPipeline := call.CallerOf(ctx).Execution != ""
@@ -43,7 +43,7 @@ func mayTrustRows(account accounts.Account, t cats.Type, synced, pending []strin
 	return slices.ContainsFunc(synced, func(name string) bool { return t.Equal(cats.Type(name)) })
 }
 
-// IsCurrent implements group.Cache.
+// IsCurrent implements query.Cache.
 func (c groupCache) IsCurrent(account string, t cats.Type) bool {
 	a, found := c.registry.Get(account)
 	return !c.polling && found && a.IsConnected() && c.registry.PauseReason(account) == "" &&

@@ -6,14 +6,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/catalog"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.circuitBreaker = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
-	b.groupRegistry = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.accountRegistry.NotifyChanged,
+	b.circuitBreaker = registry.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metricsRegistry, b.log)
+	b.groupRegistry = registry.New(b.store, b.policies.Groups, config.ParseGroup, b.accountRegistry.NotifyChanged,
 		b.log)
 	b.groupRegistry.CheckBuiltInName = b.accountRegistry.BuiltIn().CheckGroup
 	b.groups = b.newGroups()
@@ -22,14 +24,14 @@ func (b *Bridge) buildGroups() {
 // newGroups creates the component that presents groups to Clouddriver as accounts and runs their rollouts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Directory: &group.Directory{
+		Directory: &registry.Directory{
 			Accounts: catalog.New(b.accountRegistry, b.policies.ForAccount, b.dynamicAccounts),
 			Specs:    b.groupRegistry.Specs,
 			IsBuiltInName: func(name string) bool {
 				return b.accountRegistry.BuiltIn().IsContested(store.ClaimKey{Name: name, IsGroup: true})
 			},
 		},
-		Members: group.PoolOptions{
+		Members: member.PoolOptions{
 			Runner: b.countingRunner,
 			AgentProcessIDs: func(account string) (processes []string) {
 				for _, s := range slices.Concat(b.directory.LocalSessions(account),

@@ -15,7 +15,7 @@ func TestAbort_ReportsWhetherItStopsTheRollback(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			return nil, "", nil
 		}
-		ended := w.start(t, deploy(applyWeb(crashingImage)))
+		ended := w.start(t, deployStage(applyWeb(crashingImage)))
 		expectEffect := func(want rollout.AbortEffect) {
 			t.Helper()
 			result, err := w.groups().Supervisor.Abort(t.Context(), "shops", "", "ada")

@@ -8,7 +8,7 @@ import (
 
 func TestRollout_WarnsAboutAnAnnotationWithoutEffect(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		s := deploy(applyCommand(annotated(workload("Deployment", "web", "1"), readiness.WaitAnnotation, "true")))
+		s := deployStage(applyCommand(annotated(workload("Deployment", "web", "1"), readiness.WaitAnnotation, "true")))
 		if problem := w.rollOut(t, s); problem != "" {
 			t.Error(problem)
 		}

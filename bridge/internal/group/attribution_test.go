@@ -47,7 +47,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 		"read":             {"shops", run("shops", get, false)},
 		"read of a member": {"", run("shop-00", get, false)},
 		"rollout": {"shops", func(ctx context.Context, g *Groups) error {
-			_, err := deploy(applyWeb("2")).call(ctx, g)
+			_, err := deployStage(applyWeb("2")).call(ctx, g)
 			return err
 		}},
 		"planning read": {"shops", func(ctx context.Context, g *Groups) error {
@@ -64,7 +64,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 		}},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			g := w.groups()
 			checker := &attributionChecker{Runner: g.pool.Runner, t: t, wantGroup: test.wantGroup}
 			g.pool.Runner = checker

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -40,7 +41,7 @@ func (w *fixture) setPermissions(i int, read, write string) {
 func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 	get, list := inNamespace("-o json get deployment web").op(), inNamespace("-o json get deployment").op()
 	message := func(outcome *linkv1.Outcome, err error) string {
-		return (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
+		return (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil)
 	}
 	type request func(context.Context, *Groups) (problem string)
 	command := func(op *linkv1.Operation, mutation bool) request {
@@ -48,9 +49,9 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 			return message(g.Run(ctx, "shops", op, call.Options{IsMutation: mutation}, io.Discard))
 		}
 	}
-	planningRead := func(member string, op *linkv1.Operation) request {
+	planningRead := func(account string, op *linkv1.Operation) request {
 		return func(ctx context.Context, g *Groups) string {
-			planning := &clouddriverv1.Planning{Operation: deploy().operation, Member: member}
+			planning := &clouddriverv1.Planning{Operation: deployStage().operation, Member: account}
 			outcome, _, err := g.PlanningRead(ctx, "shops", planning, op, io.Discard)
 			return message(outcome, err)
 		}
@@ -67,7 +68,7 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 		"plan new member": planningRead("shops", inNamespace("-o json get configMap a").op()),
 		"write command":   command(applyWeb("v2").op(), true),
 		"write stage": func(ctx context.Context, g *Groups) string {
-			result, err := deploy(applyWeb("v2")).call(ctx, g)
+			result, err := deployStage(applyWeb("v2")).call(ctx, g)
 			if err != nil {
 				return err.Error()
 			}
@@ -96,9 +97,9 @@ func TestGroups_AuthorizeUserOnEveryMember(t *testing.T) {
 				w.kubectl("*", applyWeb("v1"), applyCommand(configMap("a", "1")))
 				w.setPermissions(2, "Ops viewers", "Ops deployers")
 				allowed := strings.Contains(c.allowed, strings.Fields(name)[0])
-				w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				w.intercept = func(account string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
 					if !allowed {
-						t.Errorf("a denied request reached %s", member)
+						t.Errorf("a denied request reached %s", account)
 					}
 					return nil, "", nil
 				}
@@ -117,7 +118,7 @@ func TestRollout_DeniedUserStopsNoOtherRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves[0].Soak = time.Minute
 		w.setPermissions(2, "ops", "ops")
-		running := w.start(t, deploy(applyWeb("v1")))
+		running := w.start(t, deployStage(applyWeb("v1")))
 		time.Sleep(10 * time.Second)
 		result, err := newStage("Patch", appendArg()).call(asUser(t.Context(), withRoles("dev")), w.groups())
 		must.NoError(t, err)
@@ -132,7 +133,7 @@ func TestRollout_ChecksPermissionsBeforeEachChange(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves[0].Soak = time.Minute
 		time.AfterFunc(10*time.Second, func() { w.setPermissions(2, "ops", "ops") })
-		result, err := deploy(applyWeb("v1")).call(asUser(t.Context(), withRoles("dev")), w.groups())
+		result, err := deployStage(applyWeb("v1")).call(asUser(t.Context(), withRoles("dev")), w.groups())
 		must.NoError(t, err)
 		expectText(t, result.GetError(), "shop-02", "no WRITE permission")
 		if !slices.Equal(w.changed, []string{"shop-00", "shop-01"}) {
@@ -146,7 +147,7 @@ func TestRollout_ResumesWithCurrentRoles(t *testing.T) {
 		runWithFixture(t, role, func(t *testing.T, w *fixture) {
 			w.specs[0].Waves[0].Soak = time.Minute
 			w.setPermissions(1, "ops", "ops")
-			s := deploy(applyWeb("v1"))
+			s := deployStage(applyWeb("v1"))
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(10*time.Second, cancel)
 			if _, err := s.call(asUser(ctx, withRoles("ops")), w.groups()); err == nil {

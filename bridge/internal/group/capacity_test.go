@@ -12,7 +12,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -55,10 +58,10 @@ func startOn(t *testing.T, g *Groups, s *stage) <-chan string {
 }
 
 // occupy uses all the capacity that groups have for ordinary operations on a member.
-func occupy(t *testing.T, g *Groups, member string) (release func()) {
+func occupy(t *testing.T, g *Groups, account string) (release func()) {
 	var releases []func()
-	for range defaultAccountOperations / operationShare {
-		_, release, err := g.pool.Client("shops").admit(t.Context(), member)
+	for range member.DefaultAccountOperations / member.OperationShare {
+		_, release, err := g.pool.Client("shops").Admit(t.Context(), account)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,12 +84,12 @@ func TestRollout_ConcurrentRolloutsUseHalfOfAnAccount(t *testing.T) {
 		var stuck, healthy []<-chan string
 		for i := range rollouts {
 			stuck = append(stuck,
-				startOn(t, g, deploy(applyCommand(workload("Deployment", fmt.Sprint("a", i), crashingImage)))))
+				startOn(t, g, deployStage(applyCommand(workload("Deployment", fmt.Sprint("a", i), crashingImage)))))
 		}
 		time.Sleep(10 * time.Second)
 		for i := range rollouts {
 			healthy = append(healthy,
-				startOn(t, g, deploy(applyCommand(workload("Deployment", fmt.Sprint("b", i), "1")))))
+				startOn(t, g, deployStage(applyCommand(workload("Deployment", fmt.Sprint("b", i), "1")))))
 		}
 		for _, ended := range healthy {
 			expectText(t, <-ended, "")
@@ -108,7 +111,7 @@ func TestRollout_ConcurrentRolloutsUseHalfOfAnAccount(t *testing.T) {
 // startBlockedRollout returns a rollout whose second wave is waiting for capacity.
 func startBlockedRollout(t *testing.T, w *fixture, g *Groups) (ended <-chan string, release func()) {
 	w.setBehavior("shop-00", crashingImage)
-	ended = startOn(t, g, deploy(applyWeb("1")))
+	ended = startOn(t, g, deployStage(applyWeb("1")))
 	time.Sleep(time.Second)
 	release = occupy(t, g, "shop-01")
 	w.setBehavior("shop-00", "")
@@ -145,9 +148,9 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g, start := w.groups(), time.Now()
 		defer occupy(t, g, "shop-00")()
-		get := newGet(plan.Ref{Kind: "deployment", Name: "web"})
-		if _, a := g.pool.RollbackClient("shops").getObject(t.Context(), "shop-00", get); !a.ok() {
-			t.Error(a.errorMessage(nil))
+		get := member.NewGet(plan.Ref{Kind: "deployment", Name: "web"})
+		if _, a := g.pool.RollbackClient("shops").GetObject(t.Context(), "shop-00", get); !a.OK() {
+			t.Error(a.ErrorMessage(nil))
 		}
 		if _, err := g.Run(t.Context(), "shop-00", applyOp, call.Options{IsMutation: true}, io.Discard); err != nil {
 			t.Error(err)
@@ -155,13 +158,13 @@ func TestAdmit_RollbacksAndSingleAccountsDoNotWaitForGroups(t *testing.T) {
 		if synctest.Wait(); time.Since(start) > 0 {
 			t.Errorf("waited for %s", time.Since(start))
 		}
-		_, a := g.pool.Client("shops").getObject(t.Context(), "shop-00", get)
-		expectText(t, a.errorMessage(nil), "busy with other groups")
+		_, a := g.pool.Client("shops").GetObject(t.Context(), "shop-00", get)
+		expectText(t, a.ErrorMessage(nil), "busy with other groups")
 	})
 }
 
 // hangingBreakerStore is a fake store whose failure count always times out.
-type hangingBreakerStore struct{ CircuitBreakerStore }
+type hangingBreakerStore struct{ registry.CircuitBreakerStore }
 
 func (hangingBreakerStore) CountFailingAccounts(ctx context.Context, _ time.Duration) (changed, failing int, _ error) {
 	<-ctx.Done()
@@ -171,18 +174,18 @@ func (hangingBreakerStore) CountFailingAccounts(ctx context.Context, _ time.Dura
 func TestRollout_SlowCircuitBreakerDelaysNoOtherRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g, start := w.groups(), time.Now()
-		g.Guard.Breaker = NewCircuitBreaker(hangingBreakerStore{}, func() int { return 20 }, prometheus.NewRegistry(),
-			slog.New(slog.DiscardHandler))
-		go g.Guard.stopReason(t.Context(), "shops", nil, true)
+		g.Guard.Breaker = registry.NewCircuitBreaker(hangingBreakerStore{}, func() int { return 20 },
+			prometheus.NewRegistry(), slog.New(slog.DiscardHandler))
+		go g.Guard.StopReason(t.Context(), "shops", nil, true)
 		synctest.Wait()
 		var rollouts []<-chan string
-		for i := range 2 * maxConcurrentSaves {
-			rollouts = append(rollouts, startOn(t, g, deploy(applyCommand(configMap(fmt.Sprint("a", i), "1")))))
+		for i := range 2 * journal.MaxConcurrentSaves {
+			rollouts = append(rollouts, startOn(t, g, deployStage(applyCommand(configMap(fmt.Sprint("a", i), "1")))))
 		}
 		for _, ended := range rollouts {
 			expectText(t, <-ended, "")
 		}
-		if elapsed := time.Since(start); elapsed >= breakerPollInterval/2 {
+		if elapsed := time.Since(start); elapsed >= registry.BreakerPollInterval/2 {
 			t.Errorf("the rollouts took %s, so they waited for the query", elapsed)
 		}
 	})
@@ -195,38 +198,38 @@ func TestAdmit_BlockedChangesLeaveRoomForReads(t *testing.T) {
 		defer cancel()
 		var applies sync.WaitGroup
 		defer applies.Wait()
-		for range defaultAccountOperations {
+		for range member.DefaultAccountOperations {
 			applies.Go(func() {
-				if _, release, err := g.pool.Client("shops").admitApply(ctx, "shop-00"); err == nil {
-					time.Sleep(2 * operationQueueTimeout)
+				if _, release, err := g.pool.Client("shops").AdmitApply(ctx, "shop-00"); err == nil {
+					time.Sleep(2 * member.OperationQueueTimeout)
 					release()
 				}
 			})
 		}
 		synctest.Wait()
-		_, result := g.pool.Client("shops").getObject(t.Context(), "shop-00",
-			newGet(plan.Ref{Kind: "deployment", Name: "web"}))
-		expectText(t, result.errorMessage(nil), "")
+		_, result := g.pool.Client("shops").GetObject(t.Context(), "shop-00",
+			member.NewGet(plan.Ref{Kind: "deployment", Name: "web"}))
+		expectText(t, result.ErrorMessage(nil), "")
 	})
 }
 
 func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
 	for busyFor, want := range map[time.Duration]string{
-		2 * readTimeout: "[" + webKey + "] <nil>", 2 * operationQueueTimeout: "busy with other groups",
+		2 * member.ReadTimeout: "[" + webKey + "] <nil>", 2 * member.OperationQueueTimeout: "busy with other groups",
 	} {
 		runWithFixture(t, busyFor.String(), func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
-			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.addMember()
 			g, once := w.groups(), map[string]*sync.Once{"shop-00": {}, "shop-01": {}}
-			for member := range once {
-				w.kubectl(member, undoWeb())
+			for account := range once {
+				w.kubectl(account, undoWeb())
 			}
 			// The members that were undone have no capacity after the first read.
-			w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-				if once[member] != nil {
-					once[member].Do(func() {
-						go func() { time.AfterFunc(busyFor, occupy(t, g, member)) }()
+			w.intercept = func(account string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+				if once[account] != nil {
+					once[account].Do(func() {
+						go func() { time.AfterFunc(busyFor, occupy(t, g, account)) }()
 						time.Sleep(time.Second)
 					})
 				}

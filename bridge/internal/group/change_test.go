@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
@@ -173,7 +174,7 @@ func TestGroups_LimitAndReleaseBufferedOutput(t *testing.T) {
 		g := w.groups()
 		logs := &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{}}}
 		outcome, err := g.Run(t.Context(), "shops", logs, call.Options{}, io.Discard)
-		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
+		problem := (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil)
 		if !strings.Contains(problem, "too large to merge") {
 			t.Errorf("%.200s", problem)
 		}
@@ -181,7 +182,7 @@ func TestGroups_LimitAndReleaseBufferedOutput(t *testing.T) {
 			len(w.changed) != 3 {
 			t.Errorf("a change whose output is long reached %v: %v", w.changed, err)
 		}
-		if held := g.Reader.bufferedBytes.Load(); held != 0 {
+		if held := g.Reader.BufferedBytes.Load(); held != 0 {
 			t.Errorf("%d buffered bytes were never released", held)
 		}
 	})

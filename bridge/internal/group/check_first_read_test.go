@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -34,8 +35,8 @@ func TestRollout_FirstHealthCheckWaitsForController(t *testing.T) {
 			})
 			return outcome, output, nil
 		}
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		if want := []time.Duration{watchTimeout}; !slices.Equal(waits, want) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		if want := []time.Duration{check.WatchTimeout}; !slices.Equal(waits, want) {
 			t.Errorf("the reads of the canary waited for %v, want %v", waits, want)
 		}
 	})

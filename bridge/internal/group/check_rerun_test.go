@@ -14,7 +14,7 @@ func TestRollout_GivesAnOlderCauseTheFullLimit(t *testing.T) {
 		w.crash("shop-00")
 		time.Sleep(time.Hour)
 		start := time.Now()
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "crash loop; not resolved within 12s")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "crash loop; not resolved within 12s")
 		if elapsed := time.Since(start).Truncate(time.Second); elapsed != limit {
 			t.Errorf("the rollout failed after %s, want %s", elapsed, limit)
 		}

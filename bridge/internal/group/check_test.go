@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/query"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -22,7 +25,7 @@ func TestRollout_StopsAtUnhealthyWorkload(t *testing.T) {
 		for member, images := range map[string]string{"shop-00": "1 - -", "shop-01": "1 1 -", "shop-02": "1 1 1"} {
 			runWithFixture(t, c.kind+"/"+c.behavior+"/"+member, func(t *testing.T, w *fixture) {
 				w.setBehavior(member, c.behavior)
-				expectText(t, w.rollOut(t, deploy(applyCommand(workload(c.kind, "a", "1")))), member+": ", c.want)
+				expectText(t, w.rollOut(t, deployStage(applyCommand(workload(c.kind, "a", "1")))), member+": ", c.want)
 				w.expect(t, objectKey(c.kind, "n", "a"), images, imageField)
 			})
 		}
@@ -44,7 +47,7 @@ func TestRollout_WaitsForJobBeyondGroupTimeout(t *testing.T) {
 
 func TestRollout_FailsJobDeletedBeforeItsResult(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		ended := w.start(t, deploy(applyCommand(workload("Job", "a", crashingImage))))
+		ended := w.start(t, deployStage(applyCommand(workload("Job", "a", crashingImage))))
 		w.kubectl("shop-00", inNamespace("delete job/a"))
 		expectText(t, <-ended, "deleted before its result was known")
 	})
@@ -53,7 +56,7 @@ func TestRollout_FailsJobDeletedBeforeItsResult(t *testing.T) {
 func TestRollout_AllowsFinishedJobToBeDeleted(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setBehavior("shop-01", crashingImage)
-		ended := w.start(t, deploy(applyCommand(workload("Job", "a", "1"))))
+		ended := w.start(t, deployStage(applyCommand(workload("Job", "a", "1"))))
 		w.kubectl("shop-00", inNamespace("delete job/a"))
 		w.setBehavior("shop-01", "")
 		expectText(t, <-ended, "")
@@ -79,7 +82,7 @@ func TestRead_ShowsLeastHealthyMember(t *testing.T) {
 			expectShown := func(member string) {
 				t.Helper()
 				output, _ := w.run(t, inNamespace("-o json get "+kind+" a").op(), false)
-				expectText(t, output, fmt.Sprintf("%q: %q", MemberAnnotation, member))
+				expectText(t, output, fmt.Sprintf("%q: %q", query.MemberAnnotation, member))
 			}
 			w.setBehavior("shop-01", crashingImage)
 			expectShown("shop-01")
@@ -116,7 +119,7 @@ func TestRollout_FailsMemberThatDisconnectsBeforeItIsHealthy(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].SkipAbsent = true
 		w.setBehavior("shop-02", crashingImage)
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-02", false)
 		expectText(t, <-ended, "shop-02: not healthy", "not connected")
 	})
@@ -137,7 +140,7 @@ func TestRollout_StopsWhenCanaryIsRepairedDirectly(t *testing.T) {
 			w.specs[0].MaximumFailures = 2 // A conflict is not a tolerated failure.
 			w.kubectl("*", applyWeb("1"), applyCommand(configMap("a", "1")))
 			w.setBehavior("shop-00", crashingImage)
-			ended := w.start(t, deploy(applyCommand(configMap("a", "bad")), applyWeb("bad")))
+			ended := w.start(t, deployStage(applyCommand(configMap("a", "bad")), applyWeb("bad")))
 			w.kubectl("shop-00", c.repair)
 			w.setBehavior("shop-00", "")
 			expectText(t, <-ended, "changed by someone else", c.want)
@@ -151,7 +154,7 @@ func TestRollout_StopsWhenCanaryIsRepairedDirectly(t *testing.T) {
 func TestRollout_RechecksEarlierWaves(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setBehavior("shop-01", crashingImage)
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		w.setBehavior("shop-00", crashingImage)
 		w.setBehavior("shop-01", "")
 		expectText(t, <-ended, "shop-00: not healthy")
@@ -163,10 +166,10 @@ func TestRollout_ContinuesWhileAutoscalerChangesReplicas(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("1"))
 		w.setBehavior("shop-00", crashingImage)
-		ended := w.start(t, deploy(applyWeb("2")))
+		ended := w.start(t, deployStage(applyWeb("2")))
 		for _, replicas := range []string{"9", "1"} {
 			w.kubectl("*", inNamespace("scale deployment/web --replicas="+replicas))
-			time.Sleep(watchTimeout)
+			time.Sleep(check.WatchTimeout)
 		}
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
@@ -178,20 +181,20 @@ func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
 	for _, name := range []string{"shared buffer is full", "response is too large", "response is empty"} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			g, output := w.groups(), ""
-			g.Reader.bufferedBytes.Store(limits.GroupOutputBytes)
+			g.Reader.BufferedBytes.Store(limits.GroupOutputBytes)
 			if name == "response is too large" {
 				output = strings.Repeat("x", limits.ObjectBytes+1)
 			}
-			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			w.intercept = func(account string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if op.GetApply() == nil || name == "shared buffer is full" {
 					return nil, "", nil
 				}
-				w.kubectl(member, applyWeb(crashingImage))
+				w.kubectl(account, applyWeb(crashingImage))
 				return doneOutcome(), output, nil
 			}
 			outcome, err := g.Run(t.Context(), "shops", applyWeb(crashingImage).op(), call.Options{IsMutation: true},
 				io.Discard)
-			expectText(t, (&memberResult{outcome: outcome, err: err}).errorMessage(nil), "shop-00: not healthy")
+			expectText(t, (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil), "shop-00: not healthy")
 			w.expect(t, webKey, "crash - -", imageField)
 		})
 	}

@@ -10,6 +10,8 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -43,12 +45,12 @@ func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 				w.mu.Lock()
 				w.changedAccounts, w.failingAccounts = 10, 9
 				w.mu.Unlock()
-				time.Sleep(failureCountTTL) // The cached counts expire during the wave.
+				time.Sleep(registry.FailureCountTTL) // The cached counts expire during the wave.
 			}
 			return nil, "", nil
 		}
 		outcome, err := g.Run(t.Context(), "shops", applyOp, call.Options{IsMutation: true}, io.Discard)
-		problem := (&memberResult{outcome: outcome, err: err}).errorMessage(applyOp)
+		problem := (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(applyOp)
 		if len(w.changed) != 1 || !strings.Contains(problem, "stopped in wave 1 of 3") ||
 			!strings.Contains(problem, "failed in 9 of the 10") {
 			t.Errorf("changed %v: %s", w.changed, problem)
@@ -90,7 +92,7 @@ func TestCircuitBreaker_PollsFailureCounts(t *testing.T) {
 		w.mu.Lock()
 		w.failingAccounts = 0
 		w.mu.Unlock()
-		time.Sleep(breakerPollInterval)
+		time.Sleep(registry.BreakerPollInterval)
 		synctest.Wait()
 		if problem := breaker.OpenReason(); problem != "" {
 			t.Errorf("the breaker is still open after the accounts recovered: %s", problem)

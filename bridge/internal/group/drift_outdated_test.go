@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -22,20 +23,20 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		}, "(patch) changed it"},
 		"patch and complete rollback": {func(t *testing.T, w *fixture) {
 			patch(t, w)
-			w.mustRollOut(t, deploy(applyWeb("2")))
-			w.rollBack(t, RollbackOptions{})
+			w.mustRollOut(t, deployStage(applyWeb("2")))
+			w.rollBack(t, restore.RollbackOptions{})
 		}, "(patch) changed it"},
 		"stopped rollout": {func(t *testing.T, w *fixture) {
-			expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "not healthy")
+			expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "not healthy")
 		}, `did not succeed; deploy the version that you want, or run "fairlead group rollback shops `},
 		"incomplete rollback": {func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.kubectl("shop-01", applyWeb("hotfix"))
-			w.rollBack(t, RollbackOptions{})
+			w.rollBack(t, restore.RollbackOptions{})
 		}, "its last rollback is incomplete in shop-01;"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			c.change(t, w)
 			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)

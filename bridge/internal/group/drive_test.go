@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -44,7 +45,7 @@ func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
 		}
 		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(),
 			call.Options{IsMutation: true}, io.Discard)
-		if a := (memberResult{outcome: outcome, err: err}); !kubectl.IsRetryable(true, outcome, a.isDisconnected()) {
+		if a := (member.Result{Outcome: outcome, Err: err}); !kubectl.IsRetryable(true, outcome, a.IsDisconnected()) {
 			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
 		}
 	})
@@ -61,7 +62,7 @@ func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
 			time.Sleep(time.Until(start.Add(time.Minute - time.Millisecond)))
 			return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"}, "", nil
 		}
-		if problem := w.rollOut(t, deploy(applyWeb(crashingImage))); !strings.Contains(problem,
+		if problem := w.rollOut(t, deployStage(applyWeb(crashingImage))); !strings.Contains(problem,
 			"not healthy after 1m0s") ||
 			strings.Contains(problem, "its time was over") {
 			t.Errorf("error = %q, want the workload's reason", problem)
@@ -73,8 +74,8 @@ func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Settle = time.Hour
 		w.setBehavior("shop-00", crashingImage)
-		ended := w.start(t, deploy(applyWeb("1")))
-		time.Sleep(2 * stepTimeout)
+		ended := w.start(t, deployStage(applyWeb("1")))
+		time.Sleep(2 * member.StepTimeout)
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
 		w.expect(t, webKey, "1 1 1", imageField)
@@ -83,7 +84,7 @@ func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
 
 func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.mustRollOut(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
 		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.UntrackedChangeCount > 0 {
 			t.Errorf("desired state = %+v, want the deployed manifest, not outdated", o)
@@ -93,7 +94,7 @@ func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
 
 func TestProgress_ReportsSoakAndResumptionWhenOrcaIsSlow(t *testing.T) {
 	runWithSoak(t, "the soak starts during the pause", func(t *testing.T, w *fixture) {
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		w.setBehavior("shop-00", crashingImage)
 		w.pollTask(t, s, 2*time.Second)
 		ended := w.start(t, s)

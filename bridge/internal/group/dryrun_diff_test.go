@@ -36,7 +36,8 @@ func TestPreflightDiff_IsLoggedBeforeFirstWaveAndStored(t *testing.T) {
 		w.kubectl("*", applyWeb("web:2.4.0"), applyCommand(configMap("same", "1")))
 		w.kubectl("shop-07", inNamespace("scale deployment/web --replicas=6"))
 		w.kubectl("shop-09", inNamespace("scale deployment/web --replicas=6"))
-		s := deploy(applyCommand(configMap("same", "1")), applyCommand(configMap("new", "1")), applyWeb("web:2.4.1"))
+		s := deployStage(applyCommand(configMap("same", "1")), applyCommand(configMap("new", "1")),
+			applyWeb("web:2.4.1"))
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetApply() != nil && !strings.Contains(s.log(), "diff: unchanged") {
 				t.Errorf("a member was changed before the diff was logged:\n%s", s.log())
@@ -80,7 +81,7 @@ func TestPreflightDiff_CoversEachOperation(t *testing.T) {
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.kubectl("*", applyWeb("web:1"), applyWeb("web:2"), applyCommand(workload("Job", "migrate", "job:1")))
-			s := deploy(c.commands...)
+			s := deployStage(c.commands...)
 			w.mustRollOut(t, s)
 			expectText(t, s.log(), c.want)
 		})
@@ -102,7 +103,7 @@ func TestPreflightDiff_ReportsUnknownResultsWithoutFailing(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		s := deploy(applyCommand(configMap("a", "1")))
+		s := deployStage(applyCommand(configMap("a", "1")))
 		w.mustRollOut(t, s)
 		expectSummary(t, w.storedDiff(t, s), "configmap/n/a: "+
 			"1 cluster: unknown [no dry run result; the live resource has every field of the manifest] (shop-00); "+
@@ -117,7 +118,7 @@ func TestPreflightDiff_StoresAndLogsNoConfidentialValues(t *testing.T) {
 			return applyCommand(strings.Replace(configMap("a", value), "ConfigMap", "Secret", 1))
 		}
 		w.kubectl("*", secret("old-"+secretValue), applyCommand(configMap("a", "old-"+secretValue)))
-		s := deploy(secret(secretValue), applyCommand(configMap("a", secretValue)))
+		s := deployStage(secret(secretValue), applyCommand(configMap("a", secretValue)))
 		w.mustRollOut(t, s)
 		expectSummary(t, w.storedDiff(t, s), "configmap/n/a: 3 clusters: data.a changed",
 			"secret/n/a: 3 clusters: data.a changed")
@@ -137,7 +138,7 @@ func TestPreflightDiff_SurvivesResume(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		s := deploy(applyWeb("web:2"))
+		s := deployStage(applyWeb("web:2"))
 		if _, err := s.call(ctx, b.groups()); err == nil {
 			t.Fatal("the bridge did not crash")
 		}

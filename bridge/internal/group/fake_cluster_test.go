@@ -13,6 +13,7 @@ import (
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -266,7 +267,7 @@ func (c *fakeCluster) modify(op *linkv1.Operation) *linkv1.Outcome {
 	case op.GetRolloutRestart() != nil:
 		o.NestedObject("spec", "template")["restartedAt"] = fmt.Sprint(c.version)
 	case op.GetRolloutUndo() != nil && c.previous[key] == nil:
-		return failedOutcome("no rollout history found")
+		return member.FailedOutcome("no rollout history found")
 	case op.GetRolloutUndo() != nil:
 		o.NestedObject("spec")["template"] = c.previous[key]
 	case patch != nil:

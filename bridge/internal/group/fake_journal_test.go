@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -16,7 +17,8 @@ import (
 // noopEncrypter is an Encrypter that stores plaintext.
 type noopEncrypter struct{}
 
-func (noopEncrypter) Encrypt(_ string, secret []byte) ([]byte, error)     { return secret, nil }
+func (noopEncrypter) Encrypt(_ string, secret []byte) ([]byte, error) { return secret, nil }
+
 func (noopEncrypter) Decrypt(_ string, ciphertext []byte) ([]byte, error) { return ciphertext, nil }
 
 var errDatabase = errors.New("the database is down")
@@ -53,7 +55,9 @@ type journalRow struct {
 	objects   []string
 }
 
-func (r *journalRow) isUnfinished() bool { return r.State == "running" || r.State == stateInterrupted }
+func (r *journalRow) isUnfinished() bool {
+	return r.State == "running" || r.State == journal.StateInterrupted
+}
 
 // query runs a query on behalf of a bridge.
 func (b *fakeBridge) query(ctx context.Context, name string, run func()) error {
@@ -236,7 +240,7 @@ func (b *fakeBridge) RolloutsOfObject(ctx context.Context, group, object string,
 func (b *fakeBridge) ConcurrentRollouts(ctx context.Context, objects []string,
 	window time.Duration) ([]store.Rollout, error) {
 	return b.rowsWithDetail(ctx, "Concurrent", func(r *journalRow) bool {
-		concurrent := r.State == "running" || r.State == stateInterrupted && r.StopReason == "" ||
+		concurrent := r.State == "running" || r.State == journal.StateInterrupted && r.StopReason == "" ||
 			!r.isUnfinished() && r.State != "refused" && time.Since(r.updatedAt) <= window
 		return concurrent && slices.ContainsFunc(objects, func(o string) bool { return slices.Contains(r.objects, o) })
 	})

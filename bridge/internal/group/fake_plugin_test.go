@@ -109,7 +109,7 @@ func newStage(operation string, commands ...command) *stage {
 	}
 }
 
-func deploy(commands ...command) *stage { return newStage("Deploy", commands...) }
+func deployStage(commands ...command) *stage { return newStage("Deploy", commands...) }
 
 // inPipeline makes the stage part of a pipeline. execution has the form "execution:stage:task".
 func (s *stage) inPipeline(execution string) *stage {

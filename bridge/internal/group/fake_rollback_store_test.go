@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// This file implements RollbackStore with the fake database.
+// This file implements journal.RollbackStore with the fake database.
 
 func (b *fakeBridge) PutPreviousStates(ctx context.Context, states []store.PreviousState) error {
 	return b.query(ctx, "PutPrevious", func() {

@@ -19,7 +19,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -138,11 +140,11 @@ func (b *fakeBridge) groups() *Groups {
 func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 	log := slog.New(slog.DiscardHandler)
 	return New(Options{
-		Directory: &Directory{
+		Directory: &registry.Directory{
 			Accounts: b,
 			Specs:    b.currentSpecs,
 		},
-		Members: PoolOptions{
+		Members: member.PoolOptions{
 			Runner: b,
 			AgentProcessIDs: func(account string) (processes []string) {
 				b.withLock(func() { processes = []string{b.clusters[account].process} })
@@ -153,7 +155,7 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 				return levels
 			},
 		},
-		Breaker:      NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
+		Breaker:      registry.NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
 		Encrypter:    noopEncrypter{},
@@ -302,7 +304,7 @@ func runWithOptions(ctx context.Context, g *Groups, op *linkv1.Operation, opts c
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	var out bytes.Buffer
 	outcome, err := g.Run(ctx, "shops", op, opts, &out)
-	return out.String(), (&memberResult{outcome: outcome, err: err}).errorMessage(op)
+	return out.String(), (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(op)
 }
 
 // rollOut runs a stage and returns its error message.
@@ -373,7 +375,7 @@ func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var got []string
-	for _, name := range accountNames(w.accounts) {
+	for _, name := range registry.AccountNames(w.accounts) {
 		value := "-"
 		if o := w.clusters[name].objects[key]; o != nil {
 			value = fmt.Sprint(field(o))
@@ -385,10 +387,13 @@ func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object)
 	}
 }
 
-func imageField(o plan.Object) any    { return o.NestedObject("spec", "template")["image"] }
-func argsField(o plan.Object) any     { return o.NestedObject("spec", "template")["args"] }
+func imageField(o plan.Object) any { return o.NestedObject("spec", "template")["image"] }
+
+func argsField(o plan.Object) any { return o.NestedObject("spec", "template")["args"] }
+
 func replicasField(o plan.Object) any { return o.NestedObject("spec")["replicas"] }
-func dataField(o plan.Object) any     { return o.NestedObject("data")["a"] }
+
+func dataField(o plan.Object) any { return o.NestedObject("data")["a"] }
 
 func expectText(t *testing.T, got string, wants ...string) {
 	t.Helper()
@@ -405,7 +410,8 @@ var applyOp = &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv
 // disconnectedError is an error that guarantees that the operation did not start.
 type disconnectedError struct{}
 
-func (disconnectedError) Error() string    { return "its agent is not connected" }
+func (disconnectedError) Error() string { return "its agent is not connected" }
+
 func (disconnectedError) NotStarted() bool { return true }
 
 // rejectDryRuns makes a member reject every dry run.

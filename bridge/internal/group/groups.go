@@ -7,6 +7,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/query"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
@@ -16,19 +28,19 @@ import (
 
 // Options configures Groups.
 type Options struct {
-	Directory *Directory
-	Members   PoolOptions
-	Breaker   *CircuitBreaker
+	Directory *registry.Directory
+	Members   member.PoolOptions
+	Breaker   *registry.CircuitBreaker
 	// DescribeFreeze is the value for Guard.DescribeFreeze.
 	DescribeFreeze func(name string) string
-	Journal        JournalStore
-	DesiredState   DesiredStateStore
-	History        HistoryStore
+	Journal        journal.Store
+	DesiredState   desired.Store
+	History        rolloutstatus.HistoryStore
 	// Cache and HealthPolicy may be nil.
-	Cache        Cache
+	Cache        query.Cache
 	HealthPolicy readiness.PolicyFunc
 	// Encrypter encrypts the secret parts of the journal and the desired state.
-	Encrypter  Encrypter
+	Encrypter  journal.Encrypter
 	BridgeName string
 	Metrics    prometheus.Registerer
 	Log        *slog.Logger
@@ -36,46 +48,46 @@ type Options struct {
 
 // Groups holds the components that serve groups, and passes the plugin's requests to them.
 type Groups struct {
-	Directory  *Directory
-	Inspector  Inspector
-	Guard      *Guard
-	Supervisor *Supervisor
-	Statuses   *StatusReader
-	Reader     *Reader
-	Comparer   *Comparer
-	Restorer   *Restorer
-	Syncer     *Syncer
+	Directory  *registry.Directory
+	Inspector  registry.Inspector
+	Guard      *registry.Guard
+	Supervisor *supervise.Supervisor
+	Statuses   *rolloutstatus.Reader
+	Reader     *query.Reader
+	Comparer   *compare.Comparer
+	Restorer   *restore.Restorer
+	Syncer     *syncer.Syncer
 
-	pool     *Pool
-	journal  *Journal
-	deployer *Deployer
+	pool     *member.Pool
+	journal  *journal.Journal
+	deployer *deploy.Deployer
 }
 
 // New creates each component after its dependencies.
 func New(opts Options) *Groups {
-	g := &Groups{Directory: opts.Directory, Inspector: Inspector{Directory: opts.Directory},
-		pool:    NewPool(opts.Members, opts.Metrics),
-		journal: NewJournal(opts.Journal, opts.Encrypter, opts.BridgeName, opts.Metrics)}
-	g.Guard = &Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}
+	g := &Groups{Directory: opts.Directory, Inspector: registry.Inspector{Directory: opts.Directory},
+		pool:    member.NewPool(opts.Members, opts.Metrics),
+		journal: journal.New(opts.Journal, opts.Encrypter, opts.BridgeName, opts.Metrics)}
+	g.Guard = &registry.Guard{Directory: g.Directory, Breaker: opts.Breaker, DescribeFreeze: opts.DescribeFreeze}
 	checker := healthcheck.New(healthcheck.Options{Runner: opts.Members.Runner, Policy: opts.HealthPolicy,
 		MaxOperations: opts.Members.MaxOperations, Metrics: opts.Metrics})
-	desiredState := &DesiredState{DesiredStateStore: opts.DesiredState, Encrypter: opts.Encrypter,
+	desiredState := &desired.State{Store: opts.DesiredState, Encrypter: opts.Encrypter,
 		Directory: g.Directory, Journal: g.journal, Log: opts.Log}
-	g.Supervisor = &Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: desiredState, Log: opts.Log,
-		Outcomes: newOutcomeCounter(opts.Metrics)}
-	g.Statuses = &StatusReader{Directory: g.Directory, Journal: g.journal, History: opts.History}
-	g.Reader = &Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
+	g.Supervisor = &supervise.Supervisor{Directory: g.Directory, Journal: g.journal, DesiredState: desiredState,
+		Log: opts.Log, Outcomes: supervise.NewOutcomeCounter(opts.Metrics)}
+	g.Statuses = &rolloutstatus.Reader{Directory: g.Directory, Journal: g.journal, History: opts.History}
+	g.Reader = &query.Reader{Directory: g.Directory, Pool: g.pool, Journal: g.journal, Supervisor: g.Supervisor,
 		Checker: checker, HealthPolicy: opts.HealthPolicy, Cache: opts.Cache}
-	g.Comparer = newComparer(comparerOptions{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState},
+	g.Comparer = compare.New(compare.Options{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState},
 		opts.Metrics)
-	g.Restorer = NewRestorer(restorerOptions{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
+	g.Restorer = restore.New(restore.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: desiredState, Supervisor: g.Supervisor, Statuses: g.Statuses, HealthPolicy: opts.HealthPolicy,
 		Log: opts.Log}, opts.Metrics)
-	g.deployer = newDeployer(deployOptions{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
+	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: desiredState, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
-	g.Syncer = &Syncer{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState, Deployer: g.deployer,
-		Jobs: newJobRunner(), Log: opts.Log}
+	g.Syncer = &syncer.Syncer{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState, Deployer: g.deployer,
+		Jobs: job.NewRunner(), Log: opts.Log}
 	return g
 }
 
@@ -83,16 +95,16 @@ func New(opts Options) *Groups {
 // For any other account, it calls the wrapped Runner.
 func (g *Groups) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	spec, members, err := g.Directory.resolveGroup(account)
+	spec, members, err := g.Directory.Resolve(account)
 	switch {
 	case err != nil:
 		return nil, err
 	case spec == nil:
 		return g.pool.Runner.Run(ctx, account, op, opts, output)
 	case opts.IsMutation:
-		return g.deployer.runCommand(ctx, spec, members, op, opts.Resumption, output)
+		return g.deployer.RunCommand(ctx, spec, members, op, opts.Resumption, output)
 	}
-	return g.Reader.readMerged(ctx, spec, members, op, opts.Resumption.SendToken != nil, output), nil
+	return g.Reader.Read(ctx, spec, members, op, opts.Resumption.SendToken != nil, output), nil
 }
 
 // Rollout implements plugin.GroupRunner.

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/query"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -46,12 +49,12 @@ func (w *fixture) readStatus(t *testing.T, holdTimeout time.Duration) statusRead
 	g, start := w.groups(), time.Now()
 	outcome, health, err := g.Reader.CheckHealth(t.Context(), "shops", inNamespace("-o json get deployment web").op(),
 		holdTimeout, &output)
-	r := statusRead{health: health, problem: (&memberResult{outcome: outcome, err: err}).errorMessage(nil),
+	r := statusRead{health: health, problem: (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil),
 		elapsed: time.Since(start).Truncate(10 * time.Millisecond)}
 	if output.Len() > 0 {
-		r.member = fromJSON(output.String()).Annotation(MemberAnnotation)
+		r.member = fromJSON(output.String()).Annotation(query.MemberAnnotation)
 	}
-	if n := g.Reader.bufferedBytes.Load(); n != 0 {
+	if n := g.Reader.BufferedBytes.Load(); n != 0 {
 		t.Errorf("%d buffered bytes were not released", n)
 	}
 	return r
@@ -125,7 +128,7 @@ func TestCheckHealth_WatchesFewMembersOfLargeGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(members)
 		w.kubectl("*", applyWeb("1"))
-		w.crash(accountNames(w.accounts[members/2:])...)
+		w.crash(registry.AccountNames(w.accounts[members/2:])...)
 		var reads atomic.Int64
 		w.intercept = func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			reads.Add(1)
@@ -149,7 +152,7 @@ func TestRollout_FailsMembersAfterTheirLimit(t *testing.T) {
 		policy := readiness.Policy{FailAfter: 12 * time.Second, MaxLogLines: 5}
 		w.policies = map[string]readiness.Policy{"shop-00": policy, "shop-01": policy}
 		w.crash("shop-00", "shop-01", "shop-02")
-		s, start := deploy(applyWeb("1")), time.Now()
+		s, start := deployStage(applyWeb("1")), time.Now()
 		problem := w.rollOut(t, s)
 		expectText(t, problem, "deployment web: crash loop; not resolved within 12s",
 			" in shop-00 and shop-01; same reason in shop-02")
@@ -175,8 +178,8 @@ func TestRollout_WaitsOnlyForCustomResourcesThatOptIn(t *testing.T) {
 		}
 		for name, change := range map[string]command{"apply": manifest(crashingImage), "patch": patch} {
 			runWithFixture(t, name+"/"+wait, func(t *testing.T, w *fixture) {
-				w.mustRollOut(t, deploy(manifest("1")))
-				expectText(t, w.rollOut(t, deploy(change)), want.problem)
+				w.mustRollOut(t, deployStage(manifest("1")))
+				expectText(t, w.rollOut(t, deployStage(change)), want.problem)
 				w.expect(t, "database.example.com/n/db", want.images, imageField)
 			})
 		}
@@ -186,7 +189,7 @@ func TestRollout_WaitsOnlyForCustomResourcesThatOptIn(t *testing.T) {
 func TestRollout_StoresNoStatusOfResourceWithSecret(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		manifest := strings.Replace(database(crashingImage), `"args"`, `"kind":"Secret","args"`, 1)
-		s := deploy(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true")))
+		s := deployStage(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true")))
 		expectText(t, w.rollOut(t, s), secretValue)
 		for _, row := range w.journal {
 			if text := row.Plan + string(row.EncryptedDetail) + s.log(); strings.Contains(text, secretValue) {
@@ -200,7 +203,7 @@ func TestRollout_StoresNoStatusOfResourceWithSecret(t *testing.T) {
 func TestRollout_RejectsInvalidAnnotationBeforeDryRun(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		invalid := annotated(workload("Deployment", "web", "1"), readiness.FailAfterAnnotation, "30")
-		expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", "1")), applyCommand(invalid))),
+		expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", "1")), applyCommand(invalid))),
 			`annotation fairlead.io/fail-after: invalid value "30"`, "nothing was changed")
 		if len(w.dryRuns)+len(w.changed) > 0 {
 			t.Errorf("got dry runs in %v and changes in %v", w.dryRuns, w.changed)

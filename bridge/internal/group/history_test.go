@@ -43,13 +43,13 @@ func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 	stopIn := func(t *testing.T, w *fixture, member, image string) {
 		t.Helper()
 		w.setBehavior(member, crashingImage)
-		expectText(t, w.rollOut(t, deploy(applyWeb(image))), member+": not healthy")
+		expectText(t, w.rollOut(t, deployStage(applyWeb(image))), member+": not healthy")
 		w.setBehavior(member, "")
 	}
 	reject := func(execution string) func(*testing.T, *fixture) {
 		return func(t *testing.T, w *fixture) {
 			w.rejectDryRuns("shop-02")
-			expectText(t, w.rollOut(t, deploy(applyWeb("3")).inPipeline(execution)), "nothing was changed")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("3")).inPipeline(execution)), "nothing was changed")
 			w.intercept = nil
 		}
 	}
@@ -91,14 +91,14 @@ func TestUndo_RollsBackOnlyWhatStoppedRolloutsChanged(t *testing.T) {
 		"stopped through another group, then redeployed": {func(t *testing.T, w *fixture) {
 			stopIn(t, w, "shop-00", "3")
 			moveToGroup(w, "other")
-			w.mustRollOut(t, deploy(applyWeb("4")))
+			w.mustRollOut(t, deployStage(applyWeb("4")))
 		}, "3 2 2"},
 		"rejected deploy in the same pipeline": {reject("release:deploy:1"), "2 2 2"},
 		"rejected deploy in another pipeline":  {reject("other:deploy:1"), "1 1 1"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
-			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("2")))
 			c.before(t, w)
 			w.mustRollOut(t, newStage("UndoRollout", undoWeb()).inPipeline("release:undo:1"))
 			w.expect(t, webKey, c.want, imageField)
@@ -130,9 +130,9 @@ func TestRetry_PatchesOnceThroughAnotherGroup(t *testing.T) {
 
 func TestUndo_SupersedesRunningDeploy(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
-		ended := w.start(t, deploy(applyWeb(crashingImage)))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		ended := w.start(t, deployStage(applyWeb(crashingImage)))
 		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "")
 		expectText(t, <-ended, "superseded")
 		w.expect(t, webKey, "2 2 2", imageField)

@@ -13,7 +13,8 @@ import (
 )
 
 func withRollbackVerb(r *store.Rollout) { r.Verb = store.RollbackVerb }
-func withOtherGroup(r *store.Rollout)   { r.Group = "other" }
+
+func withOtherGroup(r *store.Rollout) { r.Group = "other" }
 
 func (c contract) testCreate(ctx context.Context) {
 	r := c.create(ctx, "a", "running", func(r *store.Rollout) {

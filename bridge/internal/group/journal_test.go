@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -104,12 +106,12 @@ func TestRetry_ContinuesInterruptedRestart(t *testing.T) {
 		restart := inNamespace("rollout restart deployment/web").op()
 		w.kubectl("*", applyWeb("1"))
 		w.crashDuring(t, restart, "shop-01")
-		time.Sleep(abandonedRolloutTimeout + time.Second)
-		if err := w.groups().Supervisor.cleanUpJournal(t.Context()); err != nil {
+		time.Sleep(supervise.AbandonedRolloutTimeout + time.Second)
+		if err := w.groups().Supervisor.CleanUpJournal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for id, c := range w.journal {
-			if c.State != stateInterrupted {
+			if c.State != journal.StateInterrupted {
 				t.Errorf("%s is %s", id, c.State)
 			}
 		}

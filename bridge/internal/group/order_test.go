@@ -16,7 +16,7 @@ func TestRollout_NewerRolloutSupersedesOlder(t *testing.T) {
 			w.specs = append(w.specs, groupspec.Spec{Name: "overlapping", Accounts: []string{"shop-01", "shop-02"}})
 			w.kubectl("*", applyWeb("0"))
 			w.setBehavior("shop-00", crashingImage)
-			older, fix := w.start(t, deploy(applyWeb("1"))), deploy(applyWeb("fixed"))
+			older, fix := w.start(t, deployStage(applyWeb("1"))), deployStage(applyWeb("fixed"))
 			fix.group = group
 			newer := w.start(t, fix)
 			w.setBehavior("shop-00", "")
@@ -40,9 +40,9 @@ func TestRollout_OlderRolloutNeverOverwritesNewer(t *testing.T) {
 				return nil, "", nil
 			}
 			older := make(chan string)
-			go func() { older <- w.rollOut(t, deploy(old)) }()
+			go func() { older <- w.rollOut(t, deployStage(old)) }()
 			time.Sleep(delay)
-			expectText(t, w.rollOut(t, deploy(applyWeb("new"))), "")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("new"))), "")
 			<-older
 			w.addMember()
 			w.sync(t)
@@ -55,7 +55,7 @@ func TestRollout_SupersededWhileInterruptedDoesNotResume(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		op := applyConfigMapOp("a", "old")
 		resume := w.crashDuring(t, op, "shop-01")
-		w.mustRollOut(t, deploy(applyCommand(configMap("a", "new"))))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "new"))))
 		_, problem := w.resumeCommand(t, op, resume)
 		expectText(t, problem, "superseded")
 		w.expect(t, "configmap/n/a", "new new new", dataField)
@@ -74,8 +74,8 @@ func TestRollout_IdenticalManifestsDoNotConflict(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.specs = append(w.specs, groupspec.Spec{Name: "last", Accounts: []string{"shop-02"}})
 			w.setBehavior("shop-00", crashingImage)
-			first := w.start(t, deploy(applyCommand(sharedNamespace), c[0]))
-			second := deploy(applyCommand(sharedNamespace), c[1])
+			first := w.start(t, deployStage(applyCommand(sharedNamespace), c[0]))
+			second := deployStage(applyCommand(sharedNamespace), c[1])
 			second.group = "last"
 			expectText(t, w.rollOut(t, second), "")
 			w.setBehavior("shop-00", "")
@@ -95,10 +95,10 @@ func TestRollout_KeepsHotfixInMemberThatHasNotStarted(t *testing.T) {
 			w.setBehavior("shop-00", crashingImage)
 			if c.deployment != "" {
 				manifest := workload("Deployment", c.deployment, "3")
-				other := w.start(t, deploy(applyCommand(sharedNamespace), applyCommand(manifest)))
+				other := w.start(t, deployStage(applyCommand(sharedNamespace), applyCommand(manifest)))
 				defer func() { expectText(t, <-other, c.want) }()
 			}
-			ended := w.start(t, deploy(applyCommand(sharedNamespace), applyWeb("2")))
+			ended := w.start(t, deployStage(applyCommand(sharedNamespace), applyWeb("2")))
 			w.kubectl("shop-01", applyWeb("hotfix"))
 			w.setBehavior("shop-00", "")
 			expectText(t, <-ended, "shop-01: deployment web was changed after the rollout started")
@@ -122,7 +122,7 @@ func TestRollout_StopsOnRequest(t *testing.T) {
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			w.setBehavior("shop-00", crashingImage)
-			ended := w.start(t, deploy(applyWeb("1")))
+			ended := w.start(t, deployStage(applyWeb("1")))
 			stop(t, w)
 			w.setBehavior("shop-00", "") // The canary becomes healthy before the next heartbeat.
 			expectText(t, <-ended, want, "1 of 3 clusters changed")
@@ -137,7 +137,7 @@ func TestRollout_StopsOnRequest(t *testing.T) {
 func TestRollout_PausesWhileOrcaDoesNotPoll(t *testing.T) {
 	for want, images := range map[string]string{"": "1 1 1", "Orca has not polled": "1 - -"} {
 		runWithFixture(t, images, func(t *testing.T, w *fixture) {
-			s := deploy(applyWeb("1"))
+			s := deployStage(applyWeb("1"))
 			poll := func() { must.NoError(t, w.groups().MarkTasksPolled(t.Context(), []string{"task-" + s.id})) }
 			poll()
 			w.setBehavior("shop-00", crashingImage)

@@ -12,10 +12,10 @@ import (
 func (w *fixture) runPartialFirstStage(t *testing.T, phase string) {
 	t.Helper()
 	w.specs[0].MaximumFailures, w.specs[0].SkipAbsent = 1, true
-	w.mustRollOut(t, deploy(applyWeb("1")))
+	w.mustRollOut(t, deployStage(applyWeb("1")))
 	w.setBehavior("shop-01", crashingImage)
 	w.setConnected("shop-01", phase == "failed")
-	s := deploy(applyWeb("2")).inPipeline("release:first:1")
+	s := deployStage(applyWeb("2")).inPipeline("release:first:1")
 	w.mustRollOut(t, s)
 	expectText(t, s.log(), "Warning: ", phase, "shop-01: ")
 	w.setBehavior("shop-01", "")
@@ -31,7 +31,7 @@ func TestPipeline_ExcludesMemberFromLaterStages(t *testing.T) {
 		} {
 			runWithFixture(t, phase+"/"+execution, func(t *testing.T, w *fixture) {
 				w.runPartialFirstStage(t, phase)
-				s := deploy(applyCommand(configMap("a", "1"))).inPipeline(execution)
+				s := deployStage(applyCommand(configMap("a", "1"))).inPipeline(execution)
 				w.mustRollOut(t, s)
 				w.expect(t, "configmap/n/a", want, dataField)
 				if want == "1 - 1" {
@@ -45,9 +45,9 @@ func TestPipeline_ExcludesMemberFromLaterStages(t *testing.T) {
 func TestPipeline_IncludesMemberAfterRestartedStageSucceeds(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.runPartialFirstStage(t, "failed")
-		w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))).inPipeline("release:second:1"))
-		w.mustRollOut(t, deploy(applyWeb("2")).inPipeline("release:first:1"))
-		w.mustRollOut(t, deploy(applyCommand(configMap("b", "1"))).inPipeline("release:third:1"))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))).inPipeline("release:second:1"))
+		w.mustRollOut(t, deployStage(applyWeb("2")).inPipeline("release:first:1"))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("b", "1"))).inPipeline("release:third:1"))
 		w.expect(t, "configmap/n/b", "1 1 1", dataField)
 	})
 }
@@ -57,9 +57,9 @@ func TestPipeline_RecognizesRestartedStageWithLongExecutionID(t *testing.T) {
 		const execution = "45efb32d-1445-4332-a8d3-305c1aef1038:01JD4Y8Q2M7V5T0B3N6K9W1XZC:1"
 		w.specs[0].SkipAbsent = true
 		w.setConnected("shop-01", false)
-		w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))).inPipeline(execution))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))).inPipeline(execution))
 		w.setConnected("shop-01", true)
-		w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))).inPipeline(execution))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))).inPipeline(execution))
 		w.expect(t, "configmap/n/a", "1 1 1", dataField)
 	})
 }
@@ -79,7 +79,7 @@ func TestPipeline_SharesFailureLimitBetweenStages(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.runPartialFirstStage(t, "failed")
 		w.setBehavior("shop-00", crashingImage)
-		expectText(t, w.rollOut(t, deploy(applyWeb("3")).inPipeline("release:second:1")), "stopped in wave 1")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("3")).inPipeline("release:second:1")), "stopped in wave 1")
 	})
 }
 

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"
@@ -38,7 +40,7 @@ func TestDiffGroup_RejectsInvalidManifests(t *testing.T) {
 			strings.Replace(configMap("a", "1"), `"n"`, `"other"`, 1): `is in namespace "other", not in "n"`,
 		} {
 			_, err := w.groups().Comparer.DiffGroup(t.Context(), "shops", []byte(manifests), "n")
-			if !errors.Is(err, ErrInvalidManifests) || !strings.Contains(err.Error(), want) {
+			if !errors.Is(err, compare.ErrInvalidManifests) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", manifests, err, want)
 			}
 		}
@@ -63,12 +65,12 @@ func TestDiffGroup_ReadsNothingOutsideRestrictions(t *testing.T) {
 func TestDiffGroup_NeverReportsUnchangedWithoutDryRun(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("web:1"))
-		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(account string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			switch {
 			case op.GetRehearsal() == nil:
 				return nil, "", nil
-			case member == "shop-00":
-				return failedOutcome("this agent does not support the operation <nil>"), "", nil
+			case account == "shop-00":
+				return member.FailedOutcome("this agent does not support the operation <nil>"), "", nil
 			}
 			return serverError("BadRequest", `admission webhook "audit" does not support dry run`), "", nil
 		}
@@ -76,7 +78,7 @@ func TestDiffGroup_NeverReportsUnchangedWithoutDryRun(t *testing.T) {
 			t.Errorf("got %q, want an unknown result", report.Summary())
 		}
 		expectSummary(t, w.preview(t, workload("Deployment", "web", "web:2")),
-			"deployment/n/web: 3 clusters: template.image 1 → 2 ["+noteFromManifest+"]")
+			"deployment/n/web: 3 clusters: template.image 1 → 2 ["+diff.NoteFromManifest+"]")
 	})
 }
 
@@ -96,11 +98,11 @@ func TestDiffGroup_OmitsClusterMessagesForSecrets(t *testing.T) {
 func TestDrift_ReportsUncheckedResourcesAndSkipsOldVersions(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		for _, version := range []string{"v000", "v001"} {
-			w.mustRollOut(t, deploy(applyCommand(versioned(workload("ReplicaSet", "api", version), version))))
+			w.mustRollOut(t, deployStage(applyCommand(versioned(workload("ReplicaSet", "api", version), version))))
 		}
 		w.mustRollOut(t, newStage("Patch", inNamespace(`patch replicaset api-v000 --type merge --patch {"spec":{"a":1}}`)))
-		w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			if member == "shop-00" {
+		w.intercept = func(account string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if account == "shop-00" {
 				return serverError("Forbidden", "cannot get replicasets"), "", nil
 			}
 			return nil, "", nil
@@ -111,7 +113,7 @@ func TestDrift_ReportsUncheckedResourcesAndSkipsOldVersions(t *testing.T) {
 		must.NoError(t, err)
 		expectSummary(t, report,
 			"replicaset/n/api-v001: 1 cluster: unknown [cannot get replicasets] (shop-00); 1 cluster: unchanged (shop-02)",
-			"not compared: 1 cluster: "+(&memberResult{err: disconnectedError{}}).errorMessage(nil)+" (shop-01)")
+			"not compared: 1 cluster: "+(&member.Result{Err: disconnectedError{}}).ErrorMessage(nil)+" (shop-01)")
 		if len(w.dryRuns) > 0 {
 			t.Errorf("members without drift got dry runs: %v", w.dryRuns)
 		}
@@ -123,7 +125,7 @@ func TestDrift_ExplainsChangedValues(t *testing.T) {
 		w.specs[0].Substitute = true
 		w.accounts[0].Labels = map[string]string{"tag": "1"}
 		w.accounts[1].Labels, w.accounts[2].Labels = w.accounts[0].Labels, w.accounts[0].Labels
-		w.mustRollOut(t, deploy(applyWeb("web:((fairlead.labels.tag))")))
+		w.mustRollOut(t, deployStage(applyWeb("web:((fairlead.labels.tag))")))
 		w.accounts[2].Labels = map[string]string{"tag": "2"}
 		report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 		must.NoError(t, err)
@@ -170,7 +172,7 @@ func (r *largeListRunner) add(n int) {
 
 func (r *largeListRunner) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
 	output io.Writer) (*linkv1.Outcome, error) {
-	buffer, isLimited := output.(*limitedBuffer)
+	buffer, isLimited := output.(*member.Buffer)
 	if op.GetList() == nil || !isLimited {
 		return r.Runner.Run(ctx, account, op, opts, output)
 	}
@@ -201,11 +203,11 @@ func TestDiffGroup_LimitsMemoryOfLists(t *testing.T) {
 func TestDiffGroup_WaitsForCapacity(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		g := w.groups()
-		time.AfterFunc(2*readTimeout, occupy(t, g, "shop-00"))
+		time.AfterFunc(2*member.ReadTimeout, occupy(t, g, "shop-00"))
 		report, err := g.Comparer.DiffGroup(t.Context(), "shops", []byte(configMap("a", "1")), "")
 		must.NoError(t, err)
 		expectText(t, strings.Join(report.Summary(), "\n"), "3 clusters: created")
-		time.Sleep(2 * readTimeout)
+		time.Sleep(2 * member.ReadTimeout)
 	})
 }
 
@@ -215,12 +217,12 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 		want   string
 	}{
 		"incomplete first rollout": {func(t *testing.T, w *fixture) {
-			expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "not healthy")
+			expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "not healthy")
 		}, "deployment/n/web: 3 clusters: unknown"},
 		"version with different plans": {func(t *testing.T, w *fixture) {
 			w.setValues("s", "l")
-			w.mustRollOut(t, deploy(applyCommand(versioned(workload("ReplicaSet", "api", "1"), "v000"))))
-			s := deploy()
+			w.mustRollOut(t, deployStage(applyCommand(versioned(workload("ReplicaSet", "api", "1"), "v000"))))
+			s := deployStage()
 			s.planFor = func(member string) ([]command, error) {
 				return []command{applyCommand(versioned(workload("ReplicaSet", "api", member), "v001"))}, nil
 			}
@@ -234,7 +236,7 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 		}, "older resources"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyCommand(configMap("a", "1"))))
+			w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))))
 			c.deploy(t, w)
 			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)

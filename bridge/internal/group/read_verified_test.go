@@ -10,7 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/query"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -83,8 +86,8 @@ type pollResult struct {
 
 // poll runs a read as the plugin does. execution is empty for Deck.
 func (c *fakeCache) poll(t *testing.T, execution, args string) (r pollResult) {
-	c.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		c.withLock(func() { r.reads = append(r.reads, member) })
+	c.intercept = func(account string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		c.withLock(func() { r.reads = append(r.reads, account) })
 		return nil, "", nil
 	}
 	defer func() { c.intercept = nil }()
@@ -97,9 +100,9 @@ func (c *fakeCache) poll(t *testing.T, execution, args string) (r pollResult) {
 	}
 	var output bytes.Buffer
 	outcome, health, err := g.Reader.CheckHealth(ctx, "shops", op, 0, &output)
-	r.problem = (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
+	r.problem = (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil)
 	object, _ := plan.Decode(output.Bytes()) // A failed read has no object.
-	r.healthy, r.member = r.problem == "" && health == nil, object.Annotation(MemberAnnotation)
+	r.healthy, r.member = r.problem == "" && health == nil, object.Annotation(query.MemberAnnotation)
 	slices.Sort(r.reads)
 	return r
 }
@@ -108,7 +111,8 @@ const orcaPoll = "execution:stage:wait"
 
 func TestCheckHealth_ReadsOneMemberAfterRollout(t *testing.T) {
 	withCache(t, "Orca and Deck", func(t *testing.T, c *fakeCache) {
-		c.mustRollOut(t, deploy(applyCommand(configMap("a", "1")), applyWeb("2")).inPipeline("execution:stage:deploy"))
+		c.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")),
+			applyWeb("2")).inPipeline("execution:stage:deploy"))
 		for _, object := range []string{"deployment web", "configMap a"} {
 			if r := c.poll(t, orcaPoll, object); !r.healthy || len(r.reads) != 1 {
 				t.Errorf("Orca's poll of %s: %+v", object, r)
@@ -140,7 +144,7 @@ func TestCheckHealth_ReadsUnconfirmedMemberLive(t *testing.T) {
 	} {
 		withCache(t, name, func(t *testing.T, c *fakeCache) {
 			oldRow := c.currentRow("shop-07")
-			c.mustRollOut(t, deploy(applyWeb("2")))
+			c.mustRollOut(t, deployStage(applyWeb("2")))
 			change(c, oldRow)
 			c.crash("shop-07")
 			r := c.poll(t, orcaPoll, "deployment web")
@@ -150,7 +154,7 @@ func TestCheckHealth_ReadsUnconfirmedMemberLive(t *testing.T) {
 		})
 	}
 	withCache(t, "new member", func(t *testing.T, c *fakeCache) {
-		c.mustRollOut(t, deploy(applyWeb("2")))
+		c.mustRollOut(t, deployStage(applyWeb("2")))
 		c.addMember()
 		c.kubectl("shop-20", applyWeb("2"))
 		c.stop("shop-20")
@@ -160,7 +164,7 @@ func TestCheckHealth_ReadsUnconfirmedMemberLive(t *testing.T) {
 		}
 	})
 	withCache(t, "disconnected member", func(t *testing.T, c *fakeCache) {
-		c.mustRollOut(t, deploy(applyCommand(configMap("a", "1")), applyWeb("2")))
+		c.mustRollOut(t, deployStage(applyCommand(configMap("a", "1")), applyWeb("2")))
 		c.setConnected("shop-07", false)
 		for _, object := range []string{"deployment web", "configMap a"} {
 			expectText(t, c.poll(t, orcaPoll, object).problem, "1 of 20 clusters did not respond", "shop-07")
@@ -170,22 +174,22 @@ func TestCheckHealth_ReadsUnconfirmedMemberLive(t *testing.T) {
 
 func TestCheckHealth_ReadsAllMembersWhenInDoubt(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, c *fakeCache){
-		"old rollout":         func(*testing.T, *fakeCache) { time.Sleep(verifiedRolloutTTL + time.Second) },
+		"old rollout":         func(*testing.T, *fakeCache) { time.Sleep(query.VerifiedRolloutTTL + time.Second) },
 		"cache error":         func(_ *testing.T, c *fakeCache) { c.err = errors.New("the query failed") },
 		"cache is wrong":      func(_ *testing.T, c *fakeCache) { c.crash("shop-00") },
 		"journal has no rows": func(_ *testing.T, c *fakeCache) { clear(c.journal) },
 		"later rollout without health checks": func(t *testing.T, c *fakeCache) {
 			c.specs[0].Settle = 0
-			c.mustRollOut(t, deploy(applyWeb("2")))
+			c.mustRollOut(t, deployStage(applyWeb("2")))
 		},
 		"later rollout stopped": func(t *testing.T, c *fakeCache) {
 			c.crash("shop-07")
-			expectText(t, c.rollOut(t, deploy(applyWeb("2"))), "rollout stopped")
+			expectText(t, c.rollOut(t, deployStage(applyWeb("2"))), "rollout stopped")
 		},
 	} {
 		withCache(t, name, func(t *testing.T, c *fakeCache) {
-			c.mustRollOut(t, deploy(applyWeb("2")))
-			c.stop(accountNames(c.accounts)...) // Every row stays healthy.
+			c.mustRollOut(t, deployStage(applyWeb("2")))
+			c.stop(registry.AccountNames(c.accounts)...) // Every row stays healthy.
 			change(t, c)
 			c.crash("shop-07")
 			if r := c.poll(t, orcaPoll, "deployment web"); r.healthy || len(slices.Compact(r.reads)) != pollMembers {

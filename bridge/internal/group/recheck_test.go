@@ -55,7 +55,7 @@ func TestRollout_ChecksAllMembersLast(t *testing.T) {
 		w.kubectl("*", applyWeb("0"))
 		w.delayLastWave()
 		w.crashAfter(20*time.Second, "shop-00")
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: not healthy after 1m0s")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "shop-00: not healthy after 1m0s")
 		w.expect(t, webKey, "0 0 0", imageField)
 	})
 	runWithFixture(t, "canary is being scaled up", func(t *testing.T, w *fixture) {
@@ -65,7 +65,7 @@ func TestRollout_ChecksAllMembersLast(t *testing.T) {
 				o.NestedObject("spec")["replicas"] = 5
 			}
 		})
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 	})
 }
 
@@ -146,7 +146,7 @@ func TestSoak_FollowsPodsOfCustomResource(t *testing.T) {
 				}
 				o["status"] = fromJSON(status)
 			})
-			s := deploy(applyCommand(manifest))
+			s := deployStage(applyCommand(manifest))
 			expectText(t, w.rollOut(t, s), want)
 			expectText(t, s.log(), "soaking")
 		})

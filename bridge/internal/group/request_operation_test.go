@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -20,7 +21,7 @@ func withInvalidField(manifest string) string {
 
 func TestRollout_RejectedManifestBlocksWholeStage(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		problem := w.rollOut(t, deploy(applyCommand(configMap("a", "1")), applyCommand(withInvalidField(configMap("b", "1")))))
+		problem := w.rollOut(t, deployStage(applyCommand(configMap("a", "1")), applyCommand(withInvalidField(configMap("b", "1")))))
 		expectText(t, problem, "3 of 3 clusters rejected", "configMap b: ")
 		w.expectWrites(t)
 	})
@@ -31,9 +32,9 @@ func TestRollout_RecreatesMemberByMember(t *testing.T) {
 		w.kubectl("*", applyWeb("1"))
 		rejected := recreate("Deployment", "web", "2")
 		rejected[1].stdin = withInvalidField(rejected[1].stdin)
-		expectText(t, w.rollOut(t, deploy(rejected...)), "nothing was changed")
+		expectText(t, w.rollOut(t, deployStage(rejected...)), "nothing was changed")
 		w.expectWrites(t)
-		expectText(t, w.rollOut(t, deploy(recreate("Deployment", "web", crashingImage)...)), "stopped in wave 1")
+		expectText(t, w.rollOut(t, deployStage(recreate("Deployment", "web", crashingImage)...)), "stopped in wave 1")
 		w.expect(t, webKey, "crash 1 1", imageField)
 	})
 }
@@ -49,7 +50,7 @@ func TestRollout_RejectsMalformedRequest(t *testing.T) {
 		},
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
-			m, problem := deploy(applyWeb("1")).request(0), ""
+			m, problem := deployStage(applyWeb("1")).request(0), ""
 			change(m)
 			must.NoError(t, w.groups().Rollout(t.Context(), m, func(frame *clouddriverv1.RolloutResponse) {
 				problem = frame.GetResult().GetError()
@@ -63,7 +64,7 @@ func TestRollout_RejectsMalformedRequest(t *testing.T) {
 func TestRollout_RetriesUntilGroupsAreLoaded(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.loading, w.specs = true, nil
-		if result, err := deploy(applyWeb("1")).call(t.Context(), w.groups()); err == nil {
+		if result, err := deployStage(applyWeb("1")).call(t.Context(), w.groups()); err == nil {
 			t.Errorf("want a temporary error, got the result %v", result)
 		}
 	})
@@ -167,7 +168,7 @@ func TestResume_DisablesOnceAfterCrashAtAnyPoint(t *testing.T) {
 func TestRollout_FailsMemberWhosePlanningFails(t *testing.T) {
 	for failAt, images := range map[int]string{1: "- - -", 2: "1 - -"} {
 		runWithFixture(t, images, func(t *testing.T, w *fixture) {
-			s, plans := deploy(), map[string]int{}
+			s, plans := deployStage(), map[string]int{}
 			s.planFor = func(member string) ([]command, error) {
 				if plans[member]++; member == "shop-01" && plans[member] == failAt {
 					return nil, errors.New("no such service")
@@ -184,16 +185,16 @@ func TestRollout_NeverOverwritesVersion(t *testing.T) {
 	version := func(value string) command { return applyCommand(versioned(configMap("a", value), "v001")) }
 	runWithFixture(t, "same content", func(t *testing.T, w *fixture) {
 		w.kubectl("shop-01", version("1"))
-		w.mustRollOut(t, deploy(version("1")))
+		w.mustRollOut(t, deployStage(version("1")))
 	})
 	runWithFixture(t, "before the dry run", func(t *testing.T, w *fixture) {
 		w.kubectl("shop-01", version("other"))
-		expectText(t, w.rollOut(t, deploy(version("1"))), "shop-01: version a-v001 already exists")
+		expectText(t, w.rollOut(t, deployStage(version("1"))), "shop-01: version a-v001 already exists")
 		w.expect(t, "configmap/n/a-v001", "- other -", dataField)
 	})
 	runWithFixture(t, "during the rollout", func(t *testing.T, w *fixture) {
 		w.setBehavior("shop-00", crashingImage)
-		ended := w.start(t, deploy(version("1"), applyWeb("1")))
+		ended := w.start(t, deployStage(version("1"), applyWeb("1")))
 		w.kubectl("shop-01", version("other"))
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "shop-01: version a-v001 already exists")
@@ -216,7 +217,7 @@ func TestRollout_DeploysDependenciesOfSameStage(t *testing.T) {
 		"missing definition":         {configMap("a", "1"), widget, "no matches for kind"},
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			expectText(t, w.rollOut(t, deploy(applyCommand(c.first), applyCommand(c.second))), c.want)
+			expectText(t, w.rollOut(t, deployStage(applyCommand(c.first), applyCommand(c.second))), c.want)
 			if want := map[bool]int{true: 6}[c.want == ""]; len(w.changed) != want {
 				t.Errorf("changed %v, want %d changes", w.changed, want)
 			}
@@ -224,12 +225,12 @@ func TestRollout_DeploysDependenciesOfSameStage(t *testing.T) {
 	}
 }
 
-func (w *fixture) planningRead(t *testing.T, operation, member, args string) (string, call.ReadScope, string) {
+func (w *fixture) planningRead(t *testing.T, operation, account, args string) (string, call.ReadScope, string) {
 	var out bytes.Buffer
-	planning := &clouddriverv1.Planning{Operation: newStage(operation).operation, Member: member}
+	planning := &clouddriverv1.Planning{Operation: newStage(operation).operation, Member: account}
 	op := inNamespace("-o json " + args).op()
 	outcome, scope, err := w.groups().PlanningRead(t.Context(), "shops", planning, op, &out)
-	return out.String(), scope, (&memberResult{outcome: outcome, err: err}).errorMessage(nil)
+	return out.String(), scope, (&member.Result{Outcome: outcome, Err: err}).ErrorMessage(nil)
 }
 
 func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/deploy"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
@@ -123,7 +125,7 @@ func TestResume_ContinuesRowOfOlderRelease(t *testing.T) {
 			w.kubectl("shop-00", applyWeb(image))
 			w.journal["old"] = &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
 				ID: "old", Group: "shops", Verb: "apply", Owner: "gone", State: "running", StartedWaveCount: 2,
-				StartedAt: time.Now().UnixMilli(), EncryptedCommand: commandHash(op),
+				StartedAt: time.Now().UnixMilli(), EncryptedCommand: deploy.CommandHash(op),
 				Plan: `{"waves":[["shop-00"],["shop-01"],["shop-02"]],"processes":{"shop-00":["1"],"shop-01":["1"]}}`,
 			}}
 			w.parts["old"] = []store.LegacyMemberResult{{Account: "shop-00"}}
@@ -170,7 +172,7 @@ func TestRollout_StartsNoWaveDuringDatabaseOutage(t *testing.T) {
 	}{{2 * time.Minute, "", "1 1 1"}, {time.Hour, "the database has been unavailable", "1 - -"}} {
 		runWithFixture(t, c.outage.String(), func(t *testing.T, w *fixture) {
 			w.setBehavior("shop-00", crashingImage)
-			s := deploy(applyWeb("1"))
+			s := deployStage(applyWeb("1"))
 			ended := w.start(t, s)
 			w.failQueries(c.outage, rejectQuery)
 			w.setBehavior("shop-00", "")
@@ -202,9 +204,9 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 	}{
 		"agent is disconnected": {deleteJob, func(w *fixture) { w.setConnected("shop-02", false) }, true},
 		"agent disconnects after the dry run": {deleteJob, func(w *fixture) {
-			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			w.intercept = func(account string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if op.GetRehearsal() != nil {
-					w.setConnected(member, false)
+					w.setConnected(account, false)
 				}
 				return nil, "", nil
 			}
@@ -218,8 +220,8 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 			c.prepare(w)
 			outcome, err := w.groups().Run(t.Context(), "shops", c.command.op(), call.Options{IsMutation: true},
 				io.Discard)
-			a := memberResult{outcome: outcome, err: err}
-			if a.ok() || kubectl.IsRetryable(true, outcome, a.isDisconnected()) != c.killed {
+			a := member.Result{Outcome: outcome, Err: err}
+			if a.OK() || kubectl.IsRetryable(true, outcome, a.IsDisconnected()) != c.killed {
 				t.Errorf("got %v, %v; want a failure with killed = %t", outcome, err, c.killed)
 			}
 			w.expectWrites(t)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -15,13 +16,13 @@ func TestRollBack_IsIncompleteIfAdoptedPodsWereReplaced(t *testing.T) {
 	} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			older := w.addObject("ReplicaSet", "web-old", "")
-			w.mustRollOut(t, deploy(applyCommand(manifest)))
+			w.mustRollOut(t, deployStage(applyCommand(manifest)))
 			w.addOwner(older, webKey)
-			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would roll back 3 of 3")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would roll back 3 of 3")
 
 			w.addObject("ReplicaSet", "web-h", webKey)
-			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would be incomplete: 2 of 3")
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{})
+			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would be incomplete: 2 of 3")
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", restore.RollbackOptions{})
 			must.NoError(t, err)
 			expectText(t, status.Rollback.Message(), "rollback incomplete: 2 of 3",
 				"it may still run the rollout's version")
@@ -36,9 +37,9 @@ func TestRollBack_IsIncompleteIfAdoptedPodsWereReplaced(t *testing.T) {
 
 func TestRollBack_ReportsManuallyCreatedJob(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyCommand(workload("CronJob", "web", "1"))))
+		w.mustRollOut(t, deployStage(applyCommand(workload("CronJob", "web", "1"))))
 		job := w.addObject("Job", "manual", objectKey("CronJob", "n", "web"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "kept job manual")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept job manual")
 		w.expectCanaryObjects(t, job)
 	})
 }

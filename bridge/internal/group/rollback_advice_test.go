@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
@@ -12,21 +14,22 @@ func TestRollBack_AdvisesDeployForMissingState(t *testing.T) {
 	const advice = "deploy the previous version to shop-01"
 	for name, isEdited := range map[string]bool{"only problem": false, "with an edited cluster": true} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			second := deploy(applyWeb("2"))
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			second := deployStage(applyWeb("2"))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			w.mustRollOut(t, second)
 			delete(w.previous, store.PreviousState{RolloutID: second.id, Account: "shop-01"}.SecretName())
 			if isEdited {
 				w.kubectl("shop-02", applyWeb("hotfix"))
 			}
-			expectText(t, w.rollBack(t, RollbackOptions{}), advice, "--allow-partial")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), advice, "--allow-partial")
 
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{AllowPartial: true})
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops",
+				restore.RollbackOptions{AllowPartial: true})
 			must.NoError(t, err)
 			drift, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
 			must.NoError(t, err)
-			nextStep := status.Rollback.NextStep(RollbackCommand("shops", second.id))
-			for _, got := range []string{nextStep, w.rollBack(t, RollbackOptions{})} {
+			nextStep := status.Rollback.NextStep(rollback.Command("shops", second.id))
+			for _, got := range []string{nextStep, w.rollBack(t, restore.RollbackOptions{})} {
 				expectText(t, got, advice)
 				if strings.Contains(got, "--allow-partial") != isEdited || strings.Contains(got, "to retry") {
 					t.Errorf("got %q, want another rollback only if it can restore a cluster", got)

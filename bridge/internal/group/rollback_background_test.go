@@ -6,22 +6,23 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestRollBack_ReportsStartAfterCallerDisconnects(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		g, result := w.groups(), make(chan error, 1)
 		ctx, disconnect := context.WithCancel(t.Context())
 		go func() {
-			_, err := g.Restorer.RollBack(ctx, nil, "shops", RollbackOptions{NoWait: true})
+			_, err := g.Restorer.RollBack(ctx, nil, "shops", restore.RollbackOptions{NoWait: true})
 			result <- err
 		}()
 		synctest.Wait() // The request waits for the job runner.
 		disconnect()
 		synctest.Wait()
-		go func() { _ = g.Restorer.RunRollbacks(t.Context()) }()
+		go func() { _ = g.Restorer.Run(t.Context()) }()
 		must.NoError(t, <-result)
 		time.Sleep(time.Minute)
 		w.expect(t, webKey, "- - -", imageField)

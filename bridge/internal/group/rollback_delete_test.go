@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
@@ -48,7 +49,7 @@ func (w *fixture) addOwner(key, ownerKey string) {
 // deployWithPod creates the Deployment with a rollout, and gives it a ReplicaSet and a pod in the same second.
 func (w *fixture) deployWithPod(t *testing.T) {
 	t.Helper()
-	w.mustRollOut(t, deploy(applyWeb("1")))
+	w.mustRollOut(t, deployStage(applyWeb("1")))
 	w.addObject("Pod", "web-h-1", w.addObject("ReplicaSet", "web-h", webKey))
 	w.copyCreationTime(webKey, replicaSetKey, webPodKey)
 }
@@ -120,7 +121,8 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 		w.deployWithPod(t)
 		for _, dryRun := range []bool{true, false} {
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{DryRun: dryRun})
+			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops",
+				restore.RollbackOptions{DryRun: dryRun})
 			must.NoError(t, err)
 			results := ""
 			for _, o := range status.Rollback.Members[0].Objects {
@@ -136,7 +138,7 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 func TestRollBack_KeepsWorkloadWithForeignDependent(t *testing.T) {
 	expectKept := func(t *testing.T, w *fixture, reason string, others ...string) {
 		t.Helper()
-		expectText(t, w.rollBack(t, RollbackOptions{}), "1 resource kept", "kept deployment web (", reason)
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "1 resource kept", "kept deployment web (", reason)
 		w.expectCanaryObjects(t, append(others, webKey, replicaSetKey, webPodKey)...)
 	}
 	runWithFixture(t, "older within the same second", func(t *testing.T, w *fixture) {
@@ -180,18 +182,18 @@ func TestRollBack_KeepsUnverifiedResourceUntilRetry(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.deployWithPod(t)
 			breakCheck(w)
-			expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete: 2 of 3",
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
 				"shop-00: kept deployment web (")
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
 			w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.Current}
-			expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3 changed clusters:")
 			w.expectCanaryObjects(t)
 		})
 	}
 	runWithFixture(t, "unknown users", func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyCommand(configMap("settings", "1"))))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("settings", "1"))))
 		w.failLists("cronJob", serverError("Forbidden", "denied"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "incomplete", "cannot check whether a cronJob uses it")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "cannot check whether a cronJob uses it")
 		w.expectCanaryObjects(t, settingsKey)
 	})
 }
@@ -205,19 +207,19 @@ func TestRollBack_HandlesChangesAfterCheck(t *testing.T) {
 			w.addOwner(claim, webPodKey)
 			w.addObject("Pod", "web-h-2", replicaSetKey)
 		})
-		expectText(t, w.rollBack(t, RollbackOptions{}), "removed deployment web, 3 dependents")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "removed deployment web, 3 dependents")
 		w.expectCanaryObjects(t, pod, claim)
 	})
 	runWithFixture(t, "recreation", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.beforeDelete("web", func() { w.kubectl(canaryMember, recreate("Deployment", "web", "1")...) })
-		expectText(t, w.rollBack(t, RollbackOptions{}), "shop-00: did not roll back deployment web")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-00: did not roll back deployment web")
 		w.expectCanaryObjects(t, webKey)
 	})
 	runWithFixture(t, "orphaning by a user", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.kubectl(canaryMember, inNamespace("delete deployment/web --cascade=orphan"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "kept replicaSet web-h")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept replicaSet web-h")
 		w.expectCanaryObjects(t, replicaSetKey, webPodKey)
 	})
 }
@@ -227,9 +229,9 @@ func TestRollBack_RetriesFailedDeleteOfDependent(t *testing.T) {
 		w.interceptCanary(func(op *linkv1.Operation) *linkv1.Outcome {
 			return map[string]*linkv1.Outcome{"Pod": serverError("InternalError", "timeout")}[op.GetDelete().GetKind()]
 		})
-		expectText(t, w.rollBack(t, RollbackOptions{}), "incomplete", "its pod dependents may remain")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "its pod dependents may remain")
 		w.intercept = nil
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 	}
 	runWithFixture(t, "created", func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
@@ -237,7 +239,7 @@ func TestRollBack_RetriesFailedDeleteOfDependent(t *testing.T) {
 		w.expectCanaryObjects(t)
 	})
 	runWithAutoRollback(t, "recreated", func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(recreate("Deployment", "web", "2")...))
+		w.mustRollOut(t, deployStage(recreate("Deployment", "web", "2")...))
 		w.addObject("Pod", "web-h-1", w.addObject("ReplicaSet", "web-h", webKey))
 		time.Sleep(time.Minute)
 		failAndRetry(t, w)
@@ -250,12 +252,12 @@ func TestRollBack_StaysIncompleteIfOldAgentResumesDeletion(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployWithPod(t)
 		w.beforeDelete("web-h", func() { w.forbidDeletes("Pod") })
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete")
 		w.intercept, w.clusters[canaryMember].capabilities = nil, []link.Capability{link.DeletePreconditions - 1}
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete", "upgrade the agent")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete", "upgrade the agent")
 		w.expectCanaryObjects(t, webPodKey)
 		w.clusters[canaryMember].capabilities = []link.Capability{link.Current}
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 		w.expectCanaryObjects(t)
 	})
 }
@@ -268,10 +270,10 @@ func TestRollBack_DeletesDependentsAfterCrashAtEveryCall(t *testing.T) {
 			bridge, ctx := w.newCrashableBridge(t)
 			bridge.crashAfter = call
 			// The call fails if the bridge crashes.
-			_, _ = bridge.groups().Restorer.RollBack(ctx, nil, "shops", RollbackOptions{})
+			_, _ = bridge.groups().Restorer.RollBack(ctx, nil, "shops", restore.RollbackOptions{})
 			w.runRollbacks(t, 10*time.Minute)
 			w.withLock(func() { crashed = bridge.dead })
-			expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 			w.expectCanaryObjects(t, older)
 		})
 	}
@@ -286,8 +288,8 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			}
 			return nil
 		})
-		w.mustRollOut(t, deploy(settings))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "incomplete", "someone else created it")
+		w.mustRollOut(t, deployStage(settings))
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "incomplete", "someone else created it")
 		w.expect(t, settingsKey, "1 - -", dataField)
 	})
 	runWithFixture(t, "reported as absent by an old agent", func(t *testing.T, w *fixture) {
@@ -303,8 +305,8 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			}
 			return nil
 		})
-		w.mustRollOut(t, deploy(settings))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "kept configMap settings (its creation time is outside")
+		w.mustRollOut(t, deployStage(settings))
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept configMap settings (its creation time is outside")
 		w.expect(t, settingsKey, "1 - -", dataField)
 	})
 	runWithFixture(t, "created after a lost apply", func(t *testing.T, w *fixture) {
@@ -314,10 +316,10 @@ func TestRollBack_RequiresEvidenceOfCreation(t *testing.T) {
 			}
 			return nil
 		})
-		expectText(t, w.rollOut(t, deploy(settings)), "rollout stopped")
+		expectText(t, w.rollOut(t, deployStage(settings)), "rollout stopped")
 		time.Sleep(time.Minute)
 		w.kubectl(canaryMember, settings)
-		expectText(t, w.rollBack(t, RollbackOptions{}), "kept configMap settings (its creation time is outside")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept configMap settings (its creation time is outside")
 		w.expectCanaryObjects(t, settingsKey)
 	})
 }
@@ -331,9 +333,9 @@ func TestRollBack_KeepsResourceWithUnknownEffects(t *testing.T) {
 		"Endpoints web":      `{"apiVersion":"v1","kind":"Service",` + metadata + `}}`,
 	} {
 		runWithFixture(t, reason, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyCommand(manifest)))
+			w.mustRollOut(t, deployStage(applyCommand(manifest)))
 			endpoints := w.addObject("Endpoints", "web", "")
-			expectText(t, w.rollBack(t, RollbackOptions{}), "kept", reason)
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "kept", reason)
 			w.expectCanaryObjects(t, endpoints, fromJSON(manifest).Ref().Key())
 		})
 	}
@@ -343,11 +345,11 @@ func TestRollBack_ReportsDependentsThatStay(t *testing.T) {
 	for owner, kind := range map[string]string{"CronJob": "Job", "StatefulSet": "ControllerRevision"} {
 		runWithFixture(t, kind, func(t *testing.T, w *fixture) {
 			w.specs[0].Settle = 0
-			w.mustRollOut(t, deploy(applyCommand(workload(owner, "web", "1"))))
+			w.mustRollOut(t, deployStage(applyCommand(workload(owner, "web", "1"))))
 			key := w.addObject(kind, "web-1", objectKey(owner, "n", "web"))
 			w.forbidDeletes("ControllerRevision")
 			for _, dryRun := range []bool{true, false} {
-				expectText(t, w.rollBack(t, RollbackOptions{DryRun: dryRun}), "back 3 of 3",
+				expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: dryRun}), "back 3 of 3",
 					"kept "+plan.NormalizeKind(kind)+" web-1")
 			}
 			w.expectCanaryObjects(t, key)
@@ -358,9 +360,9 @@ func TestRollBack_ReportsDependentsThatStay(t *testing.T) {
 func TestRollBack_DoesNotRestoreDeletedOwner(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.addObject("ConfigMap", "settings", w.addObject("Secret", "owner", ""))
-		w.mustRollOut(t, deploy(applyCommand(configMap("settings", "2"))))
+		w.mustRollOut(t, deployStage(applyCommand(configMap("settings", "2"))))
 		w.kubectl(canaryMember, inNamespace("delete secret/owner"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "its previous owner, secret owner, was deleted")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "its previous owner, secret owner, was deleted")
 		w.expect(t, settingsKey, "2 - -", dataField)
 	})
 }

@@ -10,8 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -21,7 +24,7 @@ import (
 const settingsKey = "configmap/n/settings"
 
 // rollBack runs a manual rollback and returns its message, or its error.
-func (w *fixture) rollBack(t *testing.T, opts RollbackOptions) string {
+func (w *fixture) rollBack(t *testing.T, opts restore.RollbackOptions) string {
 	t.Helper()
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	status, err := w.groups().Restorer.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), nil, "shops",
@@ -68,7 +71,7 @@ func (w *fixture) failInSecondWave() {
 }
 
 func deployVersion(version string) *stage {
-	return deploy(applyCommand(configMap("settings", version)),
+	return deployStage(applyCommand(configMap("settings", version)),
 		applyCommand(versioned(configMap("flags", version), "v00"+version)), applyWeb(version))
 }
 
@@ -79,7 +82,7 @@ func (w *fixture) runRollbacks(t *testing.T, d time.Duration) {
 	g := w.groups()
 	var tasks sync.WaitGroup
 	tasks.Go(func() { must.NoError(t, g.Supervisor.RunCleanup(ctx)) })
-	must.NoError(t, g.Restorer.RunRollbacks(ctx))
+	must.NoError(t, g.Restorer.Run(ctx))
 	tasks.Wait()
 }
 
@@ -103,7 +106,7 @@ func TestAutoRollback_RestoresChangedMembers(t *testing.T) {
 			t.Errorf("got %+v", list)
 		}
 		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "")
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 2 of 2")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 2 of 2")
 		w.expectDump(t, before)
 	})
 }
@@ -159,12 +162,12 @@ func TestRollBack_UndoesEveryKindOfChange(t *testing.T) {
 			w.mustRollOut(t, deployVersion("0"))
 			w.mustRollOut(t, deployVersion("1"))
 			before, desired := w.dump(), fmt.Sprint(w.desired)
-			w.mustRollOut(t, deploy(commands...))
+			w.mustRollOut(t, deployStage(commands...))
 			after := w.dump()
-			expectText(t, w.rollBack(t, RollbackOptions{DryRun: true}), "would roll back 3 of 3")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would roll back 3 of 3")
 			w.expectDump(t, after)
 			for range 2 {
-				expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+				expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 				w.expectDump(t, before)
 			}
 			if got := fmt.Sprint(w.desired); got != desired || after == before {
@@ -180,7 +183,7 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		w.mustRollOut(t, deployVersion("2"))
 		w.kubectl("shop-00", applyWeb("hotfix"))
 		w.kubectl("shop-01", inNamespace("scale deployment/web --replicas=7"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete: 2 of 3",
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3",
 			"shop-00: did not roll back deployment web (it was changed after the rollout: template.image)",
 			"configMap flags-v002 (deployment web was not rolled back and may need it)")
 		w.expect(t, webKey, "hotfix 1 1", imageField)
@@ -191,14 +194,14 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 		w.mustRollOut(t, deployVersion("1"))
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=5")))
 		w.kubectl("shop-01", inNamespace("scale deployment/web --replicas=7"))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete: 2 of 3")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 2 of 3")
 		w.expect(t, webKey, "2 7 2", replicasField)
 	})
 	runWithFixture(t, "a superseding rollout", func(t *testing.T, w *fixture) {
 		w.specs[0].AutoRollback = true
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		older := w.start(t, deploy(applyWeb(crashingImage)))
-		w.mustRollOut(t, deploy(applyWeb("3")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		older := w.start(t, deployStage(applyWeb(crashingImage)))
+		w.mustRollOut(t, deployStage(applyWeb("3")))
 		expectText(t, <-older, "superseded", "rollback incomplete: 0 of 1")
 		w.runRollbacks(t, time.Minute)
 		w.expect(t, webKey, "3 3 3", imageField)
@@ -206,49 +209,50 @@ func TestRollBack_KeepsNewerChanges(t *testing.T) {
 	runWithFixture(t, "an identical concurrent rollout", func(t *testing.T, w *fixture) {
 		w.specs[0].AutoRollback = true
 		shared := applyCommand(configMap("settings", "1"))
-		failing := w.start(t, deploy(shared, applyWeb(crashingImage)))
-		w.mustRollOut(t, deploy(shared, applyCommand(workload("Deployment", "api", "1"))))
+		failing := w.start(t, deployStage(shared, applyWeb(crashingImage)))
+		w.mustRollOut(t, deployStage(shared, applyCommand(workload("Deployment", "api", "1"))))
 		expectText(t, <-failing, "removed deployment web", "also deploys it")
 		w.expect(t, settingsKey, "1 1 1", dataField)
 	})
 	runWithFixture(t, "a blue/green pipeline", func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyCommand(versioned(workload("ReplicaSet", "web", "1"), "v001"))))
-		green := deploy(applyCommand(versioned(workload("ReplicaSet", "web", "2"), "v002")))
+		w.mustRollOut(t, deployStage(applyCommand(versioned(workload("ReplicaSet", "web", "1"), "v001"))))
+		green := deployStage(applyCommand(versioned(workload("ReplicaSet", "web", "2"), "v002")))
 		w.mustRollOut(t, green)
 		w.mustRollOut(t, newStage("Delete", inNamespace("delete replicaSet/web-v001")))
-		expectText(t, w.rollBack(t, RollbackOptions{RolloutID: green.id}), "0 of 3", "roll back the later rollout")
-		expectText(t, w.rollBack(t, RollbackOptions{}), "restored replicaSet web-v001")
-		expectText(t, w.rollBack(t, RollbackOptions{RolloutID: green.id}), "removed replicaSet web-v002")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: green.id}), "0 of 3",
+			"roll back the later rollout")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "restored replicaSet web-v001")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: green.id}), "removed replicaSet web-v002")
 	})
 }
 
 func TestRollBack_YieldsToNewerRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.setBehavior("shop-02", crashingImage)
 		result := make(chan string)
-		go func() { result <- w.rollBack(t, RollbackOptions{}) }()
+		go func() { result <- w.rollBack(t, restore.RollbackOptions{}) }()
 		time.Sleep(10 * time.Second)
-		newer := w.start(t, deploy(applyWeb("3")))
+		newer := w.start(t, deployStage(applyWeb("3")))
 		expectText(t, <-result, "the rollback was stopped: superseded by the newer rollout")
 		w.setBehavior("shop-02", "")
 		expectText(t, <-newer, "")
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
 
 func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyCommand(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"new"}}`),
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyCommand(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"new"}}`),
 			applyCommand(workload("Job", "migrate", "1")), applyWeb("2")))
 		w.setBehavior("shop-00", crashingImage)
 		w.setConnected("shop-01", false)
 		w.freeze("shop-02")
 		w.withLock(func() { w.changedAccounts, w.failingAccounts = 10, 10 })
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rollback incomplete: 1 of 3 changed clusters restored, 1 not healthy",
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rollback incomplete: 1 of 3 changed clusters restored, 1 not healthy",
 			"shop-00: restored, but not healthy after 1m0s: deployment web", "kept namespace new (it can hold data)",
 			"kept job migrate", "shop-01: not restored (the agent is not connected)",
 			"shop-02: not restored (the account is frozen)")
@@ -256,7 +260,7 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 		w.setBehavior("shop-00", "")
 		w.setConnected("shop-01", true)
 		w.withLock(func() { clear(w.frozen) })
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3 changed clusters, 6 resources kept:")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3 changed clusters, 6 resources kept:")
 		w.expect(t, webKey, "1 1 1", imageField)
 		w.expect(t, "job/n/migrate", "1 1 1", imageField)
 	})
@@ -264,8 +268,8 @@ func TestRollBack_ReportsWhatItLeaves(t *testing.T) {
 
 func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
 		var raced sync.Map
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetPatch() == nil {
@@ -279,7 +283,7 @@ func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
 			}
 			return serverError("Conflict", "the object has been modified"), "", nil
 		}
-		expectText(t, w.rollBack(t, RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
 		w.expect(t, webKey, "1 hotfix 1", imageField)
 	})
 }
@@ -287,7 +291,8 @@ func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
 func TestRollBack_DoesNotQuoteSecrets(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		for _, value := range []string{"1", "2"} {
-			w.mustRollOut(t, deploy(applyCommand(strings.Replace(configMap("login", value), "ConfigMap", "Secret", 1))))
+			w.mustRollOut(t, deployStage(applyCommand(strings.Replace(configMap("login", value), "ConfigMap", "Secret",
+				1))))
 		}
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetPatch() != nil {
@@ -295,7 +300,8 @@ func TestRollBack_DoesNotQuoteSecrets(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		if message := w.rollBack(t, RollbackOptions{}); !strings.Contains(message, "did not roll back secret login") ||
+		if message := w.rollBack(t, restore.RollbackOptions{}); !strings.Contains(message,
+			"did not roll back secret login") ||
 			strings.Contains(message, secretValue) {
 			t.Errorf("got %q", message)
 		}
@@ -304,9 +310,9 @@ func TestRollBack_DoesNotQuoteSecrets(t *testing.T) {
 
 func TestRollBack_PreventsUndoToRolledBackVersion(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 		w.expect(t, webKey, "1 1 1", imageField)
 	})
@@ -315,7 +321,7 @@ func TestRollBack_PreventsUndoToRolledBackVersion(t *testing.T) {
 func TestAutoRollback_RetryAppliesPatchOnce(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].AutoRollback = true
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.setBehavior("shop-01", crashingImage)
 		expectText(t, w.rollOut(t, newStage("Patch", appendArg())), "rolled back 2 of 2")
 		w.setBehavior("shop-01", "")
@@ -326,19 +332,19 @@ func TestAutoRollback_RetryAppliesPatchOnce(t *testing.T) {
 
 func TestRollBack_RejectsMissingState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		if _, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", RollbackOptions{}); !errors.Is(err,
-			ErrNoRollout) {
+		if _, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", restore.RollbackOptions{}); !errors.Is(err,
+			journal.ErrNoRollout) {
 			t.Errorf("got %v, want ErrNoRollout", err)
 		}
-		first, second := deploy(applyWeb("1")), deploy(applyWeb("2"))
+		first, second := deployStage(applyWeb("1")), deployStage(applyWeb("2"))
 		w.mustRollOut(t, first)
 		w.mustRollOut(t, second)
 		delete(w.previous, store.PreviousState{RolloutID: first.id}.SecretName())
 		delete(w.previous, store.PreviousState{RolloutID: second.id, Account: "shop-01"}.SecretName())
-		expectText(t, w.rollBack(t, RollbackOptions{RolloutID: first.id}), "has expired", "nothing was changed")
-		expectText(t, w.rollBack(t, RollbackOptions{}), "shop-01: the previous state was not stored", "nothing was changed")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "has expired", "nothing was changed")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-01: the previous state was not stored", "nothing was changed")
 		w.expect(t, webKey, "2 2 2", imageField)
-		expectText(t, w.rollBack(t, RollbackOptions{AllowPartial: true}), "2 of 3")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{AllowPartial: true}), "2 of 3")
 		w.expect(t, webKey, "1 2 1", imageField)
 	})
 }
@@ -353,10 +359,10 @@ func TestRollout_RequiresPreviousStateOnlyWithAutoRollback(t *testing.T) {
 		}
 		w.specs[0].AutoRollback, w.specs[0].Settle = true, 0
 		create := command{"create -o json -f -", `{"apiVersion":"v1","kind":"Service","metadata":{"name":"web"}}`}
-		expectText(t, w.rollOut(t, deploy(create)), "nothing was changed", "shop-02: cannot store the previous state")
+		expectText(t, w.rollOut(t, deployStage(create)), "nothing was changed", "shop-02: cannot store the previous state")
 		w.specs[0].AutoRollback = false
-		w.mustRollOut(t, deploy(create))
-		expectText(t, w.rollBack(t, RollbackOptions{}), "shop-02: the previous state was not stored")
+		w.mustRollOut(t, deployStage(create))
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "shop-02: the previous state was not stored")
 	})
 }
 
@@ -377,7 +383,7 @@ func TestAutoRollback_SurvivesCrashAtEveryCall(t *testing.T) {
 				if crashed = bridge.dead; pluginSurvives {
 					expectText(t, w.rollOut(t, s), "rolled back 2 of 2")
 				} else {
-					w.runRollbacks(t, abandonedRolloutTimeout+2*cleanupInterval)
+					w.runRollbacks(t, supervise.AbandonedRolloutTimeout+2*supervise.CleanupInterval)
 				}
 				if w.expectDump(t, before); t.Failed() {
 					t.Errorf("crash after call %d; the plugin survives: %t", call, pluginSurvives)

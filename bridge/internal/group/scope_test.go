@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -270,7 +271,7 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 		}
 		w.addMember()
 		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
-		want := []AccountSyncResult{{Account: "shop-01", OutOfSyncObjects: []OutOfSyncObject{
+		want := []syncer.AccountResult{{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{
 			{Key: "configmap/kube-system/a",
 				Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
 			{Key: "configmap/shop/a", Missing: true},
@@ -328,7 +329,7 @@ func TestValidateScope_CoversEverySpellingOfKind(t *testing.T) {
 				must.NoError(t, err)
 				p, err := plan.New([]*linkv1.Operation{op}, "", nil)
 				must.NoError(t, err)
-				err = g.Directory.validateScope(t.Context(), "shop-00", p)
+				err = g.Directory.ValidateScope(t.Context(), "shop-00", p)
 				if (err == nil) != slices.Contains(strings.Fields(c.allowed), kind) {
 					t.Errorf("kinds %q, omitKinds %q: %s: got error %v", c.kinds, c.omitKinds, command, err)
 					break

@@ -46,11 +46,11 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				t.Fatalf("the journal has %d changes, want 1", len(w.journal))
 			}
 			for id, change := range w.journal {
-				outputs, err := w.groups().journal.decryptOutputs(change.Rollout)
+				outputs, err := w.groups().journal.DecryptOutputs(change.Rollout)
 				must.NoError(t, err)
 				stored := change.Plan + string(change.EncryptedDetail)
 				if !c.failDryRun {
-					stored += outputs.steps[0].outcome.String()
+					stored += outputs.Steps[0].Outcome.String()
 				}
 				if strings.Contains(stored, secretValue) {
 					t.Errorf("the journal holds the value: %s", stored)
@@ -141,7 +141,7 @@ func TestRollout_OmitsEmbeddedSecretFromStatusInError(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		manifest := strings.Replace(database(crashingImage), `"args"`,
 			`"kind":"Secret","stringData":{"password":"`+secretValue+`"},"args"`, 1)
-		problem := w.rollOut(t, deploy(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
+		problem := w.rollOut(t, deployStage(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
 		if strings.Contains(problem, secretValue) || !strings.Contains(problem, "(omitted)") {
 			t.Errorf("got %q, want the status without the value", problem)
 		}
@@ -160,7 +160,7 @@ func TestRollout_OmitsSecretFromTruncatedStatus(t *testing.T) {
 		}
 		manifest := strings.Replace(database(crashingImage), `"args"`,
 			`"kind":"Secret","stringData":{"password":"`+secretValue+`"},"args"`, 1)
-		problem := w.rollOut(t, deploy(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
+		problem := w.rollOut(t, deployStage(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
 		expectText(t, problem, "x (omitted)…")
 	})
 }

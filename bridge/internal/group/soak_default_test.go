@@ -32,7 +32,7 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			change(&w.specs[0])
 			w.crashAfter(59*time.Second, "shop-00")
-			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: failed during the soak")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "shop-00: failed during the soak")
 			w.expect(t, webKey, "1 - -", imageField)
 		})
 	}
@@ -40,14 +40,14 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 		w.specs[0].MaximumFailures, w.specs[0].Waves = 1, []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}
 		w.crashAfter(20*time.Second, "shop-00")
 		w.crashAfter(50*time.Second, "shop-01")
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "rollout stopped in wave 2")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "rollout stopped in wave 2")
 		w.expect(t, webKey, "1 1 -", imageField)
 		if w.newestRollout(t).Waves[0].SoakLeft == 0 {
 			t.Error("the soak of the failed canary is reported as completed")
 		}
 	})
 	runWithDefaults(t, "canary has no replicas", func(t *testing.T, w *fixture) {
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(member string) ([]command, error) {
 			c := applyWeb("1")
 			if member == "shop-00" {
@@ -63,7 +63,7 @@ func TestDefaultSoak_CatchesCrashInFirstMinute(t *testing.T) {
 		for range 2 {
 			w.setBehavior("shop-00", "")
 			w.crashAfter(50*time.Second, "shop-00")
-			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "failed during the soak")
 		}
 	})
 }
@@ -72,7 +72,7 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 	runWithDefaults(t, "only a later member changes", func(t *testing.T, w *fixture) {
 		w.kubectl("*", applyWeb("1"))
 		for _, image := range []string{"2", "3"} {
-			s := deploy()
+			s := deployStage()
 			s.planFor = func(member string) ([]command, error) {
 				if member == "shop-01" {
 					return []command{applyWeb(image)}, nil
@@ -87,13 +87,13 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 	runWithDefaults(t, "canary already has the template", func(t *testing.T, w *fixture) {
 		w.kubectl("shop-00", applyWeb("1"))
 		w.crashAfter(30*time.Second, "shop-00")
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "shop-00: failed during the soak")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "shop-00: failed during the soak")
 	})
 	runWithDefaults(t, "rerun after a scale", func(t *testing.T, w *fixture) {
 		w.specs[0].Accounts = []string{"shop-00"}
 		for range 2 {
 			w.crashAfter(50*time.Second, "shop-00")
-			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "failed during the soak")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "failed during the soak")
 			w.setBehavior("shop-00", "")
 			w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
 		}
@@ -103,7 +103,7 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 		for range 2 {
 			w.setBehavior("shop-00", "")
 			w.crashAfter(50*time.Second, "shop-00")
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			expectText(t, w.newestRollout(t).State, "partial")
 		}
 	})
@@ -114,11 +114,11 @@ func TestDefaultSoak_FollowsUnprovenTemplate(t *testing.T) {
 			"shop-00: failed during the soak")
 	})
 	runWithDefaults(t, "same manifest after a rejection", func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-01", false)
-		expectText(t, w.rollOut(t, deploy(applyWeb("2"))), "nothing was changed")
+		expectText(t, w.rollOut(t, deployStage(applyWeb("2"))), "nothing was changed")
 		w.setConnected("shop-01", true)
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		if w.mustRollOut(t, s); strings.Contains(s.log(), "soaking") {
 			t.Errorf("got a soak, with the log:\n%s", s.log())
 		}
@@ -131,13 +131,13 @@ func TestDefaultSoak_AppliesOnlyToNewPodTemplates(t *testing.T) {
 		stage *stage
 		soaks bool
 	}{
-		"new image":      {deploy(applyWeb("3")), true},
-		"new workload":   {deploy(applyCommand(workload("ReplicaSet", "a", "1"))), true},
-		"recreate":       {deploy(recreate("Deployment", "web", "2")...), true},
+		"new image":      {deployStage(applyWeb("3")), true},
+		"new workload":   {deployStage(applyCommand(workload("ReplicaSet", "a", "1"))), true},
+		"recreate":       {deployStage(recreate("Deployment", "web", "2")...), true},
 		"restart":        {newStage("RollingRestart", inNamespace("rollout restart deployment/web")), true},
 		"template patch": {newStage("Patch", appendArg()), true},
-		"same manifest":  {deploy(applyWeb("2"), applyCommand(configMap("a", "1"))), false},
-		"more replicas":  {deploy(moreReplicas), false},
+		"same manifest":  {deployStage(applyWeb("2"), applyCommand(configMap("a", "1"))), false},
+		"more replicas":  {deployStage(moreReplicas), false},
 		"scale":          {newStage("Scale", inNamespace("scale deployment/web --replicas=4")), false},
 		"undo":           {newStage("UndoRollout", undoWeb()), false},
 		"delete":         {newStage("Delete", inNamespace("delete deployment/web")), false},
@@ -165,7 +165,7 @@ func TestDefaultSoak_YieldsToSettings(t *testing.T) {
 	} {
 		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
 			change(&w.specs[0])
-			ended := w.start(t, deploy(applyWeb("1")))
+			ended := w.start(t, deployStage(applyWeb("1")))
 			expectText(t, w.newestRollout(t).State, "complete")
 			expectText(t, <-ended, "")
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -37,7 +38,7 @@ func (w *fixture) expectSoakEndsIn(t *testing.T, d time.Duration) {
 
 func TestSoak_DelaysNextWave(t *testing.T) {
 	runWithSoak(t, "healthy", func(t *testing.T, w *fixture) {
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		ended := w.start(t, s)
 		if status := w.newestRollout(t); status.Members[0].Phase != rollout.Soaking ||
 			status.Waves[0].SoakLeft != 35*time.Second {
@@ -48,7 +49,7 @@ func TestSoak_DelaysNextWave(t *testing.T) {
 		expectText(t, s.log(), "wave 1 of 2: 1 of 1 clusters soaking, 40s of 40s left", "20s of 40s left")
 	})
 	runWithSoak(t, "agent disconnected", func(t *testing.T, w *fixture) {
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		ended := w.start(t, s)
 		time.Sleep(time.Second)
 		w.setConnected("shop-00", false)
@@ -59,7 +60,7 @@ func TestSoak_DelaysNextWave(t *testing.T) {
 		expectText(t, s.log(), "shop-00: soak paused: deployment web: ", "its agent is not connected")
 	})
 	runWithSoak(t, "bridge down", func(t *testing.T, w *fixture) {
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		crash := w.startCrashable(t, s)
 		time.Sleep(12 * time.Second)
 		crash()
@@ -70,7 +71,7 @@ func TestSoak_DelaysNextWave(t *testing.T) {
 		expectText(t, <-ended, "")
 	})
 	runWithSoak(t, "new plans after the soak", func(t *testing.T, w *fixture) {
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(string) ([]command, error) { return []command{applyWeb("1")}, nil }
 		ended := w.start(t, s)
 		w.expectSoakEndsIn(t, 30*time.Second)
@@ -92,7 +93,7 @@ func TestSoak_FailsMemberThatIsBrieflyUnhealthy(t *testing.T) {
 			time.AfterFunc(22*time.Second+time.Millisecond, func() { w.setBehavior(c.member, "") })
 			metrics := prometheus.NewRegistry()
 			g := (&fakeBridge{fixture: w}).groupsWithMetrics(metrics)
-			result, err := deploy(applyWeb("1")).call(t.Context(), g)
+			result, err := deployStage(applyWeb("1")).call(t.Context(), g)
 			must.NoError(t, err)
 			expectText(t, result.GetError(), c.member+": failed during the soak: deployment web: 0 of 2 pods are")
 			w.expect(t, webKey, c.images, imageField)
@@ -110,7 +111,7 @@ func TestSoak_FailsMemberThatIsBrieflyUnhealthy(t *testing.T) {
 
 func TestSoak_FailsMemberThatStaysDisconnected(t *testing.T) {
 	runWithSoak(t, "canary", func(t *testing.T, w *fixture) {
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-00", false)
 		expectText(t, <-ended, "shop-00: health was unknown for 1m0s during the soak", "its agent is not connected")
 		w.expect(t, webKey, "1 - -", imageField)
@@ -120,7 +121,7 @@ func TestSoak_FailsMemberThatStaysDisconnected(t *testing.T) {
 func TestSoak_WatchesWholeWaveUntilItEnds(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves = []groupspec.Wave{{Accounts: 2, Soak: 20 * time.Second}}
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		w.setConnected("shop-01", false)
 		time.Sleep(30 * time.Second)
 		w.setBehavior("shop-00", crashingImage)
@@ -156,7 +157,7 @@ func (w *fixture) servePods() {
 }
 
 func deployWebWithSelector() *stage {
-	return deploy(applyCommand(strings.Replace(workload("Deployment", "web", "1"), `"spec":{`,
+	return deployStage(applyCommand(strings.Replace(workload("Deployment", "web", "1"), `"spec":{`,
 		`"spec":{"selector":{"matchLabels":{"app":"web"}},`, 1)))
 }
 
@@ -202,7 +203,7 @@ func TestSoak_PausesWhileAutoscalerAddsPods(t *testing.T) {
 			})
 			return doneOutcome(), output, nil
 		}
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		w.expectSoakEndsIn(t, 57*time.Second)
 		expectText(t, <-ended, "")
 	})
@@ -210,13 +211,13 @@ func TestSoak_PausesWhileAutoscalerAddsPods(t *testing.T) {
 
 func TestSoak_ReadsObjectsBeyondWatchLimit(t *testing.T) {
 	runWithSoak(t, "last object is deleted", func(t *testing.T, w *fixture) {
-		s := deploy()
-		for i := range maxSoakWatches + 1 {
+		s := deployStage()
+		for i := range check.MaxSoakWatches + 1 {
 			s.commands = append(s.commands, applyCommand(workload("Deployment", fmt.Sprint("web", i), "1")))
 		}
 		ended := w.start(t, s)
-		w.kubectl("shop-00", inNamespace(fmt.Sprint("delete deployment/web", maxSoakWatches)))
-		expectText(t, <-ended, fmt.Sprintf("failed during the soak: deployment web%d was deleted", maxSoakWatches))
+		w.kubectl("shop-00", inNamespace(fmt.Sprint("delete deployment/web", check.MaxSoakWatches)))
+		expectText(t, <-ended, fmt.Sprintf("failed during the soak: deployment web%d was deleted", check.MaxSoakWatches))
 	})
 }
 
@@ -235,7 +236,7 @@ func TestSoak_CanBeStopped(t *testing.T) {
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			w.specs[0].Waves = []groupspec.Wave{{Share: 1, Soak: 20 * time.Minute}}
-			s := deploy(applyWeb("1"))
+			s := deployStage(applyWeb("1"))
 			ended := w.start(t, s)
 			stop(t, w, s)
 			expectText(t, <-ended, "rollout stopped in wave 1 of 1", want)
@@ -259,7 +260,7 @@ func TestSoak_AppliesOnlyToStagesThatLeaveWorkloadsRunning(t *testing.T) {
 		"delete":        {newStage("Delete", inNamespace("delete deployment/web")), false},
 		"undo":          {newStage("UndoRollout", undoWeb()), false},
 		"Job":           {newStage("RunJob", applyCommand(workload("Job", "a", "1"))), false},
-		"ConfigMap":     {deploy(applyCommand(configMap("a", "1"))), false},
+		"ConfigMap":     {deployStage(applyCommand(configMap("a", "1"))), false},
 	} {
 		runWithSoak(t, name, func(t *testing.T, w *fixture) {
 			w.kubectl("*", applyWeb("1"), applyWeb("2"))
@@ -296,7 +297,7 @@ func TestSoak_ChecksLastWaveForOlderPlugin(t *testing.T) {
 func TestSoak_DoesNotAddUpPauses(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: 2 * time.Minute}}
-		ended := w.start(t, deploy(applyWeb("1")))
+		ended := w.start(t, deployStage(applyWeb("1")))
 		for range 3 {
 			w.setConnected("shop-00", false)
 			time.Sleep(30 * time.Second)

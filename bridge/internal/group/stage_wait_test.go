@@ -22,11 +22,11 @@ func runAfterRollout(t *testing.T, name string, test func(t *testing.T, w *fixtu
 	runWithFixture(t, name, func(t *testing.T, w *fixture) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = w.groups().Restorer.RunRollbacks(ctx) }()
+		go func() { _ = w.groups().Restorer.Run(ctx) }()
 		go func() { _ = w.groups().Supervisor.RunCleanup(ctx) }()
 		w.specs[0].AutoRollback = true
 		w.kubectl("*", applyWeb("0"))
-		s := deploy(applyCommand(configMap("a", "1")), applyWeb("1"))
+		s := deployStage(applyCommand(configMap("a", "1")), applyWeb("1"))
 		s.execution = "pipeline:stage:3"
 		w.mustRollOut(t, s)
 		time.Sleep(10 * time.Second)
@@ -148,7 +148,7 @@ func TestStageWait_ReadsDefaultNamespaceOfEachMember(t *testing.T) {
 			return outcome, output, nil
 		}
 		manifest := strings.Replace(applyWeb("1").stdin, `,"namespace":"n"`, "", 1)
-		w.mustRollOut(t, deploy(applyCommand(manifest)).inPipeline("pipeline:stage:3"))
+		w.mustRollOut(t, deployStage(applyCommand(manifest)).inPipeline("pipeline:stage:3"))
 		w.setBehavior("shop-01", crashingImage)
 		ctx := call.WithCaller(t.Context(), call.Caller{Execution: waitTask})
 		_, health, err := w.groups().Reader.CheckHealth(ctx, "shops", inNamespace("-o json get deployment web").op(),

@@ -3,15 +3,16 @@ package group
 import (
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.kubectl("shop-01", applyWeb("hotfix"))
-		w.rollBack(t, RollbackOptions{})
+		w.rollBack(t, restore.RollbackOptions{})
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
 			must.NoError(t, err)

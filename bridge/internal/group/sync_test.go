@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -21,7 +23,7 @@ func applyConfigMapOp(name, value string) *linkv1.Operation {
 }
 
 // sync syncs all members. w.changed then has only the changes of the sync.
-func (w *fixture) sync(t *testing.T) SyncResult {
+func (w *fixture) sync(t *testing.T) syncer.Result {
 	t.Helper()
 	w.withLock(func() { w.changed = nil })
 	result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, false)
@@ -52,10 +54,10 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		w.kubectl("shop-01", inNamespace("delete deployment/web"))
 		w.setConnected("shop-02", false)
 		w.changed, w.specs[0].SkipAbsent = nil, true
-		want := SyncResult{ObjectCount: 3, OutdatedKeys: []string{"configmap/n/d"}, Accounts: []AccountSyncResult{
-			{Account: "shop-00", OutOfSyncObjects: []OutOfSyncObject{{Key: "configmap/n/b"}}},
-			{Account: "shop-01", OutOfSyncObjects: []OutOfSyncObject{{Key: webKey, Missing: true}}},
-			{Account: "shop-02", OutOfSyncObjects: []OutOfSyncObject{{Key: webKey, Problem: "its agent is not connected"}}},
+		want := syncer.Result{ObjectCount: 3, OutdatedKeys: []string{"configmap/n/d"}, Accounts: []syncer.AccountResult{
+			{Account: "shop-00", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: "configmap/n/b"}}},
+			{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Missing: true}}},
+			{Account: "shop-02", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Problem: "its agent is not connected"}}},
 		}}
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
@@ -77,7 +79,7 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		for _, c := range []struct {
 			group, account string
 			want           error
-		}{{"x", "shop-01", ErrNoGroup}, {"shops", "x", ErrNoMember}} {
+		}{{"x", "shop-01", registry.ErrNoGroup}, {"shops", "x", registry.ErrNoMember}} {
 			if _, err := w.groups().Syncer.Sync(t.Context(), nil, c.group, []string{c.account}, true); !errors.Is(err,
 				c.want) {
 				t.Error(err)
@@ -88,8 +90,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 
 func TestSync_SkipsObjectOfStoppedRollout(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "stopped in wave 1")
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		expectText(t, w.rollOut(t, deployStage(applyWeb(crashingImage))), "stopped in wave 1")
 		w.addMember()
 		w.expectIdleSync(t, webKey)
 	})
@@ -101,9 +103,9 @@ func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
 		outdated []string
 	}{"the write is retried": {30 * time.Second, nil}, "the write is lost": {time.Hour, []string{webKey}}} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			w.failQueries(c.outage, rejectQuery, "Put")
-			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.expectIdleSync(t, c.outdated...)
 			w.expect(t, webKey, "2 2 2", imageField)
 		})
@@ -113,9 +115,9 @@ func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
 func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
 	for name, lagging := range map[string]string{"no member runs it": "", "a minority runs it": "shop-02"} {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			backup := maps.Clone(w.desired)
-			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.mustRollOut(t, deployStage(applyWeb("2")))
 			w.kubectl(lagging, applyWeb("1"))
 			w.desired = backup
 			w.addMember()
@@ -126,8 +128,8 @@ func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
 
 func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
-		w.mustRollOut(t, deploy(applyWeb("2")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
 		w.kubectl("*", undoWeb()) // An undo keeps the last applied configuration.
 		w.addMember()
 		w.expectIdleSync(t, webKey)
@@ -136,7 +138,7 @@ func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
 
 func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyCommand(workload("Job", "migrate", "1")),
+		w.mustRollOut(t, deployStage(applyCommand(workload("Job", "migrate", "1")),
 			applyCommand(workload("Pod", "check", "1"))))
 		w.kubectl("shop-01", inNamespace("delete job/migrate"), inNamespace("delete pod/check"))
 		w.expectIdleSync(t)
@@ -146,7 +148,7 @@ func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
 func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		labeled := applyCommand(strings.Replace(configMap("a", "1"), `"name"`, `"labels":{"app":"a"},"name"`, 1))
-		w.mustRollOut(t, deploy(labeled))
+		w.mustRollOut(t, deployStage(labeled))
 		w.mustRollOut(t, newStage("Delete", inNamespace("delete configMap -l app=a")))
 		w.kubectl("shop-00", labeled) // Even a member that still has it is no reason to restore it.
 		w.expectIdleSync(t)
@@ -156,7 +158,7 @@ func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
 // deployAndAddTwoMembers deploys web and then adds shop-03 and shop-04.
 func (w *fixture) deployAndAddTwoMembers(t *testing.T) {
 	t.Helper()
-	w.mustRollOut(t, deploy(applyWeb("1")))
+	w.mustRollOut(t, deployStage(applyWeb("1")))
 	w.addMember()
 	w.addMember()
 }
@@ -201,13 +203,13 @@ func TestSync_YieldsToNewerDeploy(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.deployAndAddTwoMembers(t)
 		w.setBehavior("shop-03", crashingImage)
-		synced := make(chan SyncResult, 1)
+		synced := make(chan syncer.Result, 1)
 		go func() {
 			result, _ := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, false)
 			synced <- result
 		}()
 		time.Sleep(10 * time.Second)
-		deployed := w.start(t, deploy(applyWeb("2")))
+		deployed := w.start(t, deployStage(applyWeb("2")))
 		w.setBehavior("shop-03", "")
 		expectText(t, (<-synced).Error, "superseded")
 		expectText(t, <-deployed, "")
@@ -217,7 +219,7 @@ func TestSync_YieldsToNewerDeploy(t *testing.T) {
 
 func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
 		w.addMember()
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {

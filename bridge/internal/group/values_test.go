@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -43,14 +44,14 @@ func (w *fixture) deployVersion(t *testing.T, value string) string {
 		}
 	}
 	version := fmt.Sprintf("v%03d", number)
-	w.mustRollOut(t, deploy(applyCommand(versioned(manifest, version))))
+	w.mustRollOut(t, deployStage(applyCommand(versioned(manifest, version))))
 	return version
 }
 
 func TestValues_EachMemberGetsItsOwn(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		s := deploy(applyWeb("((fairlead.account)):" + tagPlaceholder))
+		s := deployStage(applyWeb("((fairlead.account)):" + tagPlaceholder))
 		w.mustRollOut(t, s)
 		w.expect(t, webKey, "shop-00:s shop-01:l shop-02:s", imageField)
 		if strings.Contains(s.log(), "Warning") {
@@ -67,7 +68,7 @@ func TestValues_MissingValueFailsPreflight(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
 		delete(w.specs[0].Values, "tag")
-		expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", "1")), applyWeb(tagPlaceholder))),
+		expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", "1")), applyWeb(tagPlaceholder))),
 			"2 of 3 clusters rejected the change; nothing was changed:\n  deployment web: spec.template.image: "+
 				tagPlaceholder+" has no default and no matching override in shop-00 and shop-02")
 		w.expectWrites(t)
@@ -79,7 +80,7 @@ func TestValues_LimitsSizeOfSubstitutedManifests(t *testing.T) {
 	w := newFixture(members)
 	w.setValues(strings.Repeat("s", valueBytes), strings.Repeat("l", valueBytes))
 	text := "((fairlead.account))" + strings.Repeat(tagPlaceholder, placeholders-1)
-	expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", text)))), "exceed 64 MiB", "nothing was changed")
+	expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", text)))), "exceed 64 MiB", "nothing was changed")
 	w.expectWrites(t)
 }
 
@@ -99,7 +100,7 @@ func TestValues_OldPluginCannotCopySourceCapacity(t *testing.T) {
 
 func TestValues_WarnsOnce(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(string) ([]command, error) { return []command{applyWeb(tagPlaceholder)}, nil }
 		w.mustRollOut(t, s)
 		if strings.Count(s.log(), "deployment web has a ((fairlead…)) placeholder, which is not replaced") != 1 {
@@ -113,7 +114,7 @@ func TestValues_WarnsOnce(t *testing.T) {
 func TestValues_SurviveCrashAndChangeOfGroup(t *testing.T) {
 	forEachCrashPoint(t, func(w *fixture) *stage {
 		w.setValues("s", "l")
-		return deploy(applyWeb(tagPlaceholder))
+		return deployStage(applyWeb(tagPlaceholder))
 	}, func(t *testing.T, w *fixture, s *stage) {
 		if len(w.journal) > 0 {
 			w.setValues("changed", "changed")
@@ -127,7 +128,7 @@ func TestValues_SurviveCrashAndChangeOfGroup(t *testing.T) {
 func TestValues_SurviveReplan(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(string) ([]command, error) {
 			if len(w.changed) > 0 {
 				w.setValues("changed", "changed")
@@ -145,9 +146,9 @@ func TestValues_OnlyDifferentValuesConflict(t *testing.T) {
 		runWithFixture(t, large, func(t *testing.T, w *fixture) {
 			w.setValues("s", "l")
 			w.setBehavior("shop-00", crashingImage)
-			first := w.start(t, deploy(applyWeb(tagPlaceholder)))
+			first := w.start(t, deployStage(applyWeb(tagPlaceholder)))
 			w.setValues("s", large)
-			second := w.start(t, deploy(applyWeb(tagPlaceholder)))
+			second := w.start(t, deployStage(applyWeb(tagPlaceholder)))
 			w.setBehavior("shop-00", "")
 			expectText(t, <-first, want)
 			expectText(t, <-second, "")
@@ -175,7 +176,7 @@ func TestValues_VersionFollowsContentOfAllMembers(t *testing.T) {
 func TestSync_SubstitutesCurrentValues(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		w.mustRollOut(t, deploy(applyWeb("((fairlead.account)):"+tagPlaceholder)))
+		w.mustRollOut(t, deployStage(applyWeb("((fairlead.account)):"+tagPlaceholder)))
 		w.expectIdleSync(t)
 		w.addMember()
 		w.setValues("m", "xl")
@@ -218,7 +219,7 @@ func TestDesiredState_HasNoValuesOfAnyMember(t *testing.T) {
 	}
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.setValues("s", "l")
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(member string) ([]command, error) {
 			return []command{applyCommand(manifestFor(member, "1"))}, nil
 		}
@@ -234,7 +235,7 @@ func TestDesiredState_HasNoValuesOfAnyMember(t *testing.T) {
 			t.Errorf("an older bridge would apply %v", stored)
 		}
 
-		s = deploy()
+		s = deployStage()
 		s.planFor = func(member string) ([]command, error) { return []command{applyWeb("copied-from-" + member)}, nil }
 		w.mustRollOut(t, s)
 		w.expectIdleSync(t, webKey)
@@ -251,9 +252,9 @@ func TestDesiredState_HasNoValuesFromServiceSelector(t *testing.T) {
 	for selector, outdated := range map[string][]string{"s": nil, tagPlaceholder: {webKey}} {
 		runWithFixture(t, selector, func(t *testing.T, w *fixture) {
 			w.setValues("s", "s")
-			w.mustRollOut(t, deploy(applyCommand(`{"apiVersion":"v1","kind":"Service",`+
+			w.mustRollOut(t, deployStage(applyCommand(`{"apiVersion":"v1","kind":"Service",`+
 				`"metadata":{"name":"front","namespace":"n"},"spec":{"selector":{"tag":"`+selector+`"}}}`)))
-			w.mustRollOut(t, deploy(withTraffic("1")))
+			w.mustRollOut(t, deployStage(withTraffic("1")))
 			w.expectIdleSync(t, outdated...)
 		})
 	}
@@ -272,7 +273,7 @@ func TestValues_LimitsSizeOfSnapshot(t *testing.T) {
 	w := newFixture(8)
 	w.specs[0].Substitute = true
 	var text string
-	for _, member := range accountNames(w.accounts) {
+	for _, member := range registry.AccountNames(w.accounts) {
 		values := groupspec.Values{}
 		text = ""
 		for i := range 100 {
@@ -282,6 +283,6 @@ func TestValues_LimitsSizeOfSnapshot(t *testing.T) {
 		w.specs[0].Overrides = append(w.specs[0].Overrides,
 			groupspec.Override{Accounts: []string{member}, Values: values})
 	}
-	expectText(t, w.rollOut(t, deploy(applyCommand(configMap("a", text)))), "exceed 2 MiB", "nothing was changed")
+	expectText(t, w.rollOut(t, deployStage(applyCommand(configMap("a", text)))), "exceed 2 MiB", "nothing was changed")
 	w.expectWrites(t)
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -30,7 +32,7 @@ func (w *fixture) expectChanged(t *testing.T, want string) {
 }
 
 // newestRollout returns the group's newest rollout as the admin API sees it.
-func (w *fixture) newestRollout(t *testing.T) RolloutStatus {
+func (w *fixture) newestRollout(t *testing.T) rolloutstatus.Status {
 	t.Helper()
 	list, err := w.groups().Statuses.Rollouts(t.Context(), "shops", "", 1)
 	must.NoError(t, err)
@@ -57,7 +59,7 @@ func TestRollout_FollowsChosenWaves(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.accounts[1].Labels = map[string]string{"region": "eu"}
 		w.specs[0].Waves = []groupspec.Wave{chosenWave("shop-02"), regionWave("eu")}
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.expectChanged(t, "shop-02 shop-01 shop-00")
 	})
 }
@@ -70,7 +72,7 @@ func TestRollout_RejectsInvalidSelectors(t *testing.T) {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			w.accounts[1].Labels, w.specs[0].Waves = map[string]string{"region": "eu"}, waves
 			expectText(t, w.groups().Inspector.States()[0].WaveProblem, want)
-			expectText(t, w.rollOut(t, deploy(applyWeb("1"))), want, "nothing was changed")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), want, "nothing was changed")
 			w.expectChanged(t, "")
 		})
 	}
@@ -80,24 +82,24 @@ func TestRollout_DoesNotBypassChosenCanary(t *testing.T) {
 	runWithFixture(t, "disconnected", func(t *testing.T, w *fixture) {
 		w.specs[0].Waves, w.specs[0].SkipAbsent = []groupspec.Wave{chosenWave("shop-02")}, true
 		w.setConnected("shop-02", false)
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "no member of waves[0] (accounts shop-02) is available",
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "no member of waves[0] (accounts shop-02) is available",
 			"its agent is not connected", "nothing was changed")
 		w.expectChanged(t, "")
 	})
 	runWithFixture(t, "failed within maximumFailures", func(t *testing.T, w *fixture) {
 		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{chosenWave("shop-02")}, 2
 		w.setBehavior("shop-02", crashingImage)
-		expectText(t, w.rollOut(t, deploy(applyWeb("1"))), "all members that were chosen for wave 1 failed",
+		expectText(t, w.rollOut(t, deployStage(applyWeb("1"))), "all members that were chosen for wave 1 failed",
 			"shop-02: not healthy")
 		w.expectChanged(t, "shop-02")
 	})
 	runWithFixture(t, "excluded by an earlier stage", func(t *testing.T, w *fixture) {
 		w.specs[0].SkipAbsent = true
 		w.setConnected("shop-02", false)
-		w.mustRollOut(t, deploy(applyWeb("1")).inPipeline("p:1:1"))
+		w.mustRollOut(t, deployStage(applyWeb("1")).inPipeline("p:1:1"))
 		w.setConnected("shop-02", true)
 		w.specs[0].Waves = []groupspec.Wave{chosenWave("shop-02")}
-		expectText(t, w.rollOut(t, deploy(applyWeb("2")).inPipeline("p:2:1")), "no member of waves[0]",
+		expectText(t, w.rollOut(t, deployStage(applyWeb("2")).inPipeline("p:2:1")), "no member of waves[0]",
 			"shop-02: skipped earlier in this pipeline")
 		w.expect(t, webKey, "1 1 -", imageField)
 	})
@@ -111,7 +113,7 @@ func TestRollout_SkipsDisconnectedMemberOfChosenWave(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.specs[0].Waves, w.specs[0].SkipAbsent = waves, true
 			w.setConnected("shop-02", false)
-			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.mustRollOut(t, deployStage(applyWeb("1")))
 			w.expect(t, webKey, "1 1 -", imageField)
 		})
 	}
@@ -131,7 +133,7 @@ func TestUndo_ContinuesWithoutChosenCanary(t *testing.T) {
 
 func TestSync_KeepsWaveSettingsWithoutCanary(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.addMember()
 		canary := chosenWave("shop-00")
 		canary.Soak = 10 * time.Minute
@@ -161,7 +163,7 @@ func (w *fixture) limitConcurrency() {
 func TestRollout_LimitsUnhealthyMembers(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.limitConcurrency()
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		ended := w.start(t, s)
 		w.expect(t, webKey, "1 1 - - -", imageField)
 		w.setBehavior("shop-01", "")
@@ -177,7 +179,7 @@ func TestRollout_ToleratedFailureFreesItsSlot(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.specs[0].Waves, w.specs[0].MaximumFailures = []groupspec.Wave{{Share: 1, MaxConcurrent: 1}}, 1
 		w.setBehavior("shop-00", crashingImage)
-		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deployStage(applyWeb("1")))
 		w.expectChanged(t, "shop-00 shop-01 shop-02")
 	})
 }
@@ -185,7 +187,7 @@ func TestRollout_ToleratedFailureFreesItsSlot(t *testing.T) {
 func TestResume_KeepsSettingsOfEditedGroup(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		w.limitConcurrency()
-		s := deploy(applyWeb("1"))
+		s := deployStage(applyWeb("1"))
 		crash := w.startCrashable(t, s)
 		time.Sleep(10 * time.Second)
 		crash()
@@ -201,7 +203,7 @@ func TestRollout_PlansEachBatchAgain(t *testing.T) {
 		w.addMember()
 		w.addMember()
 		w.specs[0].Waves, w.specs[0].MaxConcurrent = nil, 2
-		s := deploy()
+		s := deployStage()
 		s.planFor = func(string) ([]command, error) { return []command{applyWeb("1")}, nil }
 		w.mustRollOut(t, s)
 		if got := strings.Join(s.planRequests[1:], "|"); got != "shop-02 shop-03|shop-04" {
@@ -223,14 +225,14 @@ func TestRollout_UnmatchedSelectorBlocksAllButRecovery(t *testing.T) {
 	} {
 		runWithFixture(t, want, func(t *testing.T, w *fixture) {
 			for _, image := range []string{"1", "2", "3"} {
-				w.mustRollOut(t, deploy(applyWeb(image)))
+				w.mustRollOut(t, deployStage(applyWeb(image)))
 			}
 			breakSpec(&w.specs[0])
 			expectText(t, w.groups().Inspector.States()[0].WaveProblem, want, "matches no member")
 			w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
-			expectText(t, w.rollOut(t, deploy(applyWeb("4"))), want, "matches no member", "nothing was changed")
+			expectText(t, w.rollOut(t, deployStage(applyWeb("4"))), want, "matches no member", "nothing was changed")
 			w.expect(t, webKey, "2 2 2", imageField)
-			expectText(t, w.rollBack(t, RollbackOptions{}), "rolled back 3 of 3")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
 		})
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 )
 
 // Authorize returns nil if the caller may manage the named group, and a Connect error otherwise. An operator may
@@ -59,7 +59,7 @@ func (g *GroupsHandler) AuthorizeFreeze(ctx context.Context, pattern string) err
 
 // newGroupAuthorizer returns a function that checks a group definition against the caller's permissions. The function
 // ignores the except, zones and labels fields, because they only narrow a group, and agents partly control them.
-func newGroupAuthorizer(ctx context.Context) group.Authorizer {
+func newGroupAuthorizer(ctx context.Context) registry.Authorizer {
 	caller := admin.CallerFromContext(ctx)
 	return func(spec groupspec.Spec) error {
 		if caller.CanManage(spec.Name) && caller.CanGrant(spec.Accounts) {

@@ -9,12 +9,12 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func preconditionOf(r *adminv1.SetGroupRequest) group.Precondition {
-	return group.Precondition{CreateOnly: r.GetCreateOnly(), Revision: r.GetExpectedRevision()}
+func preconditionOf(r *adminv1.SetGroupRequest) registry.Precondition {
+	return registry.Precondition{CreateOnly: r.GetCreateOnly(), Revision: r.GetExpectedRevision()}
 }
 
 // PreviewGroup returns the members and waves that a definition would give a group. It is a separate procedure instead
@@ -42,9 +42,9 @@ func (g *GroupsHandler) GetGroupDefinition(
 	ctx context.Context, r *connect.Request[adminv1.GetGroupDefinitionRequest],
 ) (*connect.Response[adminv1.GetGroupDefinitionResponse], error) {
 	spec, row, err := g.Registry.Load(ctx, r.Msg.GetName())
-	exists := err == nil || errors.Is(err, group.ErrUnreadableDefinition)
+	exists := err == nil || errors.Is(err, registry.ErrUnreadableDefinition)
 	if exists && !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
-		err = fmt.Errorf("group %q: %w", r.Msg.GetName(), group.ErrNoDynamicGroup)
+		err = fmt.Errorf("group %q: %w", r.Msg.GetName(), registry.ErrNoDynamicGroup)
 	}
 	if err != nil {
 		return nil, toConnectError(err)
@@ -55,7 +55,7 @@ func (g *GroupsHandler) GetGroupDefinition(
 	}
 	response := &adminv1.GetGroupDefinitionResponse{Definition: string(definition), ReadOnly: row == nil}
 	if row != nil {
-		response.Revision, response.Actor = group.Revision(*row), row.UpdatedBy
+		response.Revision, response.Actor = registry.Revision(*row), row.UpdatedBy
 		response.Since = respond.TimestampFromMillis(row.UpdatedAt)
 	}
 	return connect.NewResponse(response), nil

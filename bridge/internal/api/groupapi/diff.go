@@ -9,7 +9,8 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -63,11 +64,11 @@ func withCaller(ctx context.Context) context.Context {
 
 func comparisonError(err error) error {
 	switch {
-	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
+	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
 		return connect.NewError(connect.CodeNotFound, err)
-	case errors.Is(err, group.ErrInvalidManifests):
+	case errors.Is(err, compare.ErrInvalidManifests):
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, group.ErrNothingDeployed), errors.Is(err, group.ErrEmptyGroup):
+	case errors.Is(err, compare.ErrNothingDeployed), errors.Is(err, compare.ErrEmptyGroup):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return respond.Unavailable(err)

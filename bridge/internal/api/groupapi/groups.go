@@ -12,6 +12,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -20,8 +22,8 @@ import (
 // GroupsHandler serves the admin API procedures for groups.
 type GroupsHandler struct {
 	Groups   *group.Groups
-	Breaker  *group.CircuitBreaker
-	Registry *group.Registry
+	Breaker  *registry.CircuitBreaker
+	Registry *registry.Registry
 }
 
 // ListGroups returns the visible groups with their waves and their last rollout.
@@ -62,7 +64,7 @@ func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) err
 	return err
 }
 
-func stateToProto(s group.State) *adminv1.Group {
+func stateToProto(s registry.State) *adminv1.Group {
 	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
 	for i, wave := range s.Waves {
 		msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
@@ -91,7 +93,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	caller := admin.CallerFromContext(ctx)
 	ctx = withCaller(ctx)
 	var rolloutID string
-	var result group.SyncResult
+	var result syncer.Result
 	var err error
 	switch {
 	case m.GetNoWait() && m.GetDryRun():
@@ -103,7 +105,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 		result, err = g.Groups.Syncer.Sync(ctx, visibilityOf(ctx), m.GetGroup(), m.GetAccounts(), m.GetDryRun())
 	}
 	switch {
-	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoMember):
+	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
 		return nil, connect.NewError(connect.CodeNotFound, err)
 	case err != nil:
 		return nil, respond.Unavailable(err)
@@ -156,18 +158,18 @@ func toConnectError(err error) error {
 		return nil
 	case connect.CodeOf(err) == connect.CodePermissionDenied:
 		return err
-	case errors.Is(err, group.ErrGroupExists):
+	case errors.Is(err, registry.ErrGroupExists):
 		return connect.NewError(connect.CodeAlreadyExists, err)
-	case errors.Is(err, store.ErrGroupChanged), errors.Is(err, group.ErrStaleRevision):
+	case errors.Is(err, store.ErrGroupChanged), errors.Is(err, registry.ErrStaleRevision):
 		return connect.NewError(connect.CodeAborted, err)
-	case errors.Is(err, group.ErrInvalidDefinition):
+	case errors.Is(err, registry.ErrInvalidDefinition):
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, group.ErrDefinedInConfig), errors.Is(err, group.ErrUnreadableDefinition):
+	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	case errors.Is(err, store.ErrRolloutRunning):
 		return connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf(`%w; wait for it to finish, or stop it with "fairlead group abort"`, err))
-	case errors.Is(err, group.ErrNoDynamicGroup):
+	case errors.Is(err, registry.ErrNoDynamicGroup):
 		return connect.NewError(connect.CodeNotFound, err)
 	}
 	return respond.Unavailable(err)

@@ -14,8 +14,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -34,7 +36,7 @@ const (
 // ProblemsHandler serves the groups and rollouts that need attention.
 type ProblemsHandler struct {
 	Groups  *group.Groups
-	Breaker *group.CircuitBreaker
+	Breaker *registry.CircuitBreaker
 	History History
 	cached  atomic.Pointer[unresolvedSnapshot]
 }
@@ -42,7 +44,7 @@ type ProblemsHandler struct {
 // unresolvedSnapshot holds the decoded rollouts that no later rollout has resolved.
 type unresolvedSnapshot struct {
 	readAt      time.Time
-	rollouts    []group.RolloutStatus
+	rollouts    []rolloutstatus.Status
 	isTruncated bool
 }
 
@@ -86,12 +88,12 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 	snapshot := &unresolvedSnapshot{readAt: time.Now(), isTruncated: len(halted) > maxProblemRollouts}
 	for _, r := range halted[:min(len(halted), maxProblemRollouts)] {
 		list, err := h.Groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
-		if err != nil && !errors.Is(err, group.ErrNoGroup) {
+		if err != nil && !errors.Is(err, registry.ErrNoGroup) {
 			return nil, err
 		}
 		for _, status := range list {
 			// A rollout and its incomplete rollback are two rows with the same status.
-			if !slices.ContainsFunc(snapshot.rollouts, func(s group.RolloutStatus) bool { return s.ID == status.ID }) {
+			if !slices.ContainsFunc(snapshot.rollouts, func(s rolloutstatus.Status) bool { return s.ID == status.ID }) {
 				snapshot.rollouts = append(snapshot.rollouts, status)
 			}
 		}
@@ -106,7 +108,7 @@ func (h *ProblemsHandler) readUnresolved(ctx context.Context) (*unresolvedSnapsh
 
 // rolloutProblem describes a rollout that needs attention. It returns nil if the rollout needs none, or if account is
 // set and the rollout neither changed that account nor failed in it.
-func rolloutProblem(s group.RolloutStatus, account string, now time.Time) *adminv1.RolloutProblem {
+func rolloutProblem(s rolloutstatus.Status, account string, now time.Time) *adminv1.RolloutProblem {
 	warning, found := rolloutWarning(s)
 	if !found && s.State == string(rollout.Partial) {
 		found = slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Phase == rollout.Failed })

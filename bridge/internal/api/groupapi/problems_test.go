@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 )
 
 func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
@@ -33,7 +33,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 		{name: "failed account", state: "stopped", account: "failed", want: "stopped"},
 		{name: "pending account", state: "stopped", account: "pending"},
 	} {
-		status := group.RolloutStatus{State: c.state, Reason: c.reason, Rollback: c.rollback,
+		status := rolloutstatus.Status{State: c.state, Reason: c.reason, Rollback: c.rollback,
 			UpdatedAt: now.Add(-c.age),
 			Members: []rollout.Member{{Name: "changed", Phase: rollout.Healthy, Changed: true},
 				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}
@@ -45,7 +45,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 
 func TestPartialRollout_IsAProblemOnlyWithFailuresAndNeverAWarning(t *testing.T) {
 	for _, phase := range []rollout.Phase{rollout.Failed, rollout.Skipped} {
-		status := group.RolloutStatus{State: "partial", Members: []rollout.Member{{Name: "a", Phase: phase}}}
+		status := rolloutstatus.Status{State: "partial", Members: []rollout.Member{{Name: "a", Phase: phase}}}
 		if problem := rolloutProblem(status, "", time.Now()); (problem != nil) != (phase == rollout.Failed) {
 			t.Errorf("%s member: problem = %v", phase, problem)
 		}

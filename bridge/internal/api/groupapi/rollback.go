@@ -5,8 +5,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -20,7 +20,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	}
 	ctx = withCaller(ctx)
 	status, err := g.Groups.Restorer.RollBack(ctx, visibilityOf(ctx), m.GetGroup(),
-		group.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
+		restore.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait()})
 	if err != nil {
 		return nil, rolloutError(err)
@@ -35,7 +35,7 @@ func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollbac
 	message := &adminv1.Rollback{State: string(report.State), Summary: report.Summary(), Automatic: report.IsAutomatic,
 		User: report.User}
 	if report.State == rollback.Incomplete && !report.IsDryRun && !report.HasUndoneRollout() {
-		message.NextStep = report.NextStep(group.RollbackCommand(groupName, report.RolloutID))
+		message.NextStep = report.NextStep(rollback.Command(groupName, report.RolloutID))
 	}
 	for _, m := range report.Members {
 		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason,

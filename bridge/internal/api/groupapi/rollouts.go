@@ -13,8 +13,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
-	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -31,7 +34,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	if err := validateListRollouts(m); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	list, hasMore, err := g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), group.RolloutQuery{
+	list, hasMore, err := g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), rolloutstatus.Query{
 		Group: m.GetGroup(), AllGroups: m.GetAllGroups(), ID: m.GetId(), State: m.GetState(), BeforeID: m.GetBeforeId(),
 		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
 	})
@@ -61,7 +64,7 @@ func validateListRollouts(m *adminv1.ListRolloutsRequest) error {
 	return nil
 }
 
-func rolloutToProto(ctx context.Context, s group.RolloutStatus) *adminv1.Rollout {
+func rolloutToProto(ctx context.Context, s rolloutstatus.Status) *adminv1.Rollout {
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
@@ -110,9 +113,9 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 
 func rolloutError(err error) error {
 	switch {
-	case errors.Is(err, group.ErrNoGroup), errors.Is(err, group.ErrNoRollout):
+	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, journal.ErrNoRollout):
 		return connect.NewError(connect.CodeNotFound, err)
-	case errors.Is(err, group.ErrCannotRollBack):
+	case errors.Is(err, restore.ErrCannotRollBack):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return respond.Unavailable(err)
@@ -121,8 +124,9 @@ func rolloutError(err error) error {
 // lastRollout returns the newest visible rollout of a group, or nil if there is none.
 func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Statuses.Rollouts(ctx, name, "", 1)
-	if len(list) > 0 && !group.CanViewMembers(visibilityOf(ctx), list[0].Members) {
-		list, _, err = g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), group.RolloutQuery{Group: name, Limit: 1})
+	if len(list) > 0 && !registry.CanViewMembers(visibilityOf(ctx), list[0].Members) {
+		list, _, err = g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx),
+			rolloutstatus.Query{Group: name, Limit: 1})
 	}
 	for _, s := range list {
 		rollback := rollbackToProto(s.Group, s.Rollback)

@@ -6,7 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -15,7 +15,7 @@ func (g *GroupsHandler) ListGroupValues(ctx context.Context,
 	r *connect.Request[adminv1.ListGroupValuesRequest]) (*connect.Response[adminv1.ListGroupValuesResponse], error) {
 	list, err := g.Groups.Inspector.ListValues(r.Msg.GetGroup())
 	if !visibleGroups(ctx, g.Groups)[r.Msg.GetGroup()] {
-		err = fmt.Errorf("group %q: %w", r.Msg.GetGroup(), group.ErrNoGroup)
+		err = fmt.Errorf("group %q: %w", r.Msg.GetGroup(), registry.ErrNoGroup)
 	}
 	if err != nil {
 		return nil, rolloutError(err)

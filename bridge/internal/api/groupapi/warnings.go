@@ -11,9 +11,12 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
@@ -48,7 +51,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 	}
 	for _, r := range halted[:min(len(halted), maxWarnings)] {
 		list, err := groups.Statuses.Rollouts(ctx, r.Group, r.ID, 1)
-		if err != nil && !errors.Is(err, group.ErrNoGroup) {
+		if err != nil && !errors.Is(err, registry.ErrNoGroup) {
 			return warnings, err
 		}
 		for _, status := range list {
@@ -87,17 +90,17 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 	var visible []store.RolloutSummary
 	for _, r := range halted {
 		switch _, _, err := groups.Statuses.ListRollouts(ctx, visibilityOf(ctx),
-			group.RolloutQuery{AllGroups: true, ID: r.ID}); {
+			rolloutstatus.Query{AllGroups: true, ID: r.ID}); {
 		case err == nil:
 			visible = append(visible, r)
-		case !errors.Is(err, group.ErrNoRollout):
+		case !errors.Is(err, journal.ErrNoRollout):
 			return nil, err
 		}
 	}
 	return visible, nil
 }
 
-func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
+func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
 	arguments := rolloutArguments(s)
 	switch outcome := rollout.Outcome(s.State); {
@@ -130,15 +133,15 @@ func rolloutWarning(s group.RolloutStatus) (_ Warning, found bool) {
 }
 
 // rolloutArguments returns the arguments that select a rollout in a command.
-func rolloutArguments(s group.RolloutStatus) string {
+func rolloutArguments(s rolloutstatus.Status) string {
 	return shell.Quote(s.Group) + " --rollout " + shell.Quote(s.ID)
 }
 
 // rollbackFix returns what to do about a rollout that has a rollback. arguments select the rollout in a command.
-func rollbackFix(s group.RolloutStatus, arguments string) string {
+func rollbackFix(s rolloutstatus.Status, arguments string) string {
 	show := `run "fairlead group show ` + arguments + `"`
 	if s.Rollback.State == rollback.Incomplete {
-		return show + " to see what was not restored; " + s.Rollback.NextStep(group.RollbackCommand(s.Group, s.ID))
+		return show + " to see what was not restored; " + s.Rollback.NextStep(rollback.Command(s.Group, s.ID))
 	}
 	return show + " to see why it stopped, then deploy a fix"
 }

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 )
 
 func TestRollbackFix_NamesNextStep(t *testing.T) {
@@ -13,7 +13,7 @@ func TestRollbackFix_NamesNextStep(t *testing.T) {
 		`"fairlead group rollback eu r1 --yes"`: false,
 		"deploy the previous version to eu-1":   true,
 	} {
-		var status group.RolloutStatus
+		var status rolloutstatus.Status
 		status.Group, status.ID = "eu", "r1"
 		status.Rollback = &rollback.Report{State: rollback.Incomplete, Members: []rollback.MemberResult{
 			{Name: "eu-1", State: rollback.MemberNotRestored, LacksPreviousState: lacksState}}}

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
@@ -48,7 +49,7 @@ type StatusHandler struct {
 	Sessions         *session.Service
 	Runner           *operations.CountingRunner
 	Groups           *group.Groups
-	GroupRegistry    *group.Registry
+	GroupRegistry    *registry.Registry
 	Plugin           *plugin.Server
 	Polls            *polls.Tracker
 	PluginCallers    *plugin.CallTracker

@@ -1,0 +1,334 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/redact"
+	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	// WatchTimeout is how long an agent waits for an object to change before it responds to a read. It is short,
+	// because the read counts toward the agent's limit of concurrent operations.
+	WatchTimeout = 5 * time.Second
+	// minJobTimeout is the minimum time that a Job may run, even if the group's timeout is shorter. It matches Orca's
+	// timeout for a task.
+	minJobTimeout = time.Hour
+)
+
+// Checker checks one member during one action of a rollout.
+type Checker struct {
+	Client     member.Client
+	MemberName string
+	Policy     readiness.PolicyFunc
+	Plan       planset.MemberPlan
+	// Detail is the caller's copy of the member's detail, which a check updates.
+	Detail *journal.MemberDetail
+	// IsNewRevision reports whether the workload with the given key has a pod template that has yet to prove itself.
+	IsNewRevision func(key string) bool
+	// OnEarlyFailure is called for a failure that Clouddriver would not have reported yet.
+	OnEarlyFailure, OnSoakFailure func()
+
+	// steps contains one step for each object: the last step of the plan that changes the object.
+	steps []checkedStep
+}
+
+// checkedStep is a step whose object a health check reads.
+type checkedStep struct {
+	plan.Step
+
+	// needsHealthCheck is true if the object is a workload, or a custom resource that has opted in to health checks.
+	needsHealthCheck bool
+}
+
+// objectStatus is the health of one object at the time it was read. Its result is nil while the object is progressing.
+type objectStatus struct {
+	result *rollout.Result
+	// live is nil if the object could not be read or does not exist.
+	live plan.Object
+	// restartCount is the agent's count of container restarts in a workload, or nil.
+	restartCount *uint64
+	// The remaining fields are set only for a progressing object. resourceVersion is empty if the object could not be
+	// read.
+	problem         rollout.Problem
+	resourceVersion string
+	// failsAt is when fail-after expires for a current cause. It is zero if there is no such cause.
+	failsAt time.Time
+	// healthyAt is when the containers will have stayed up for long enough. It is zero if there is another problem.
+	healthyAt time.Time
+	// namesProbe is true if the problem names a failed probe.
+	namesProbe bool
+}
+
+// failsBefore reports whether fail-after expires for the object before t. A zero t means never.
+func (o objectStatus) failsBefore(t time.Time) bool {
+	return !o.failsAt.IsZero() && (t.IsZero() || o.failsAt.Before(t))
+}
+
+// WaitUntilHealthy waits until every awaited object in a member is healthy and every object still has the rollout's
+// change.
+func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
+	report func(rollout.Problem)) (result rollout.Result) {
+	defer func() { c.Detail.WasHealthy = c.Detail.WasHealthy || result.Code == rollout.Success }()
+	if c.Detail.FirstCheckAt.IsZero() {
+		c.Detail.FirstCheckAt = time.Now()
+	}
+	p, timeout := c.Plan, a.Timeout
+	if p.PlanningFailed() {
+		return rollout.Result{Problem: p.Problem}
+	}
+	c.steps = c.selectSteps(ctx, p.Steps)
+	if slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.Ref.HasKind("job") }) {
+		timeout = max(timeout, minJobTimeout)
+	}
+	// Keep the reads out of the history, which already has the dry run and the change of each object.
+	c.Client = c.Client.WithRepeatedReads()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	problem := rollout.Problem{Reason: "the resource could not be read"}
+	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
+		step, o := c.readWorstStatus(ctx, verify)
+		if o.result != nil {
+			return *o.result
+		}
+		// Watch the progressing object for up to WatchTimeout, and then read all objects again.
+		for until := time.Now().Add(WatchTimeout); o.result == nil && ctx.Err() == nil; {
+			if o.problem != problem {
+				problem = o.problem
+				report(problem)
+			}
+			if !time.Now().Before(until) {
+				break
+			}
+			o = c.awaitChange(ctx, step, o, until)
+		}
+		// A success is final only if there is no other object to read again.
+		if o.result != nil && (o.result.Code != rollout.Success || len(c.steps) == 1) {
+			return *o.result
+		}
+	}
+	return rollout.Result{Problem: problem.WithPrefix("not healthy after " + timeout.String() + ": ")}
+}
+
+// selectSteps returns the steps whose objects the health check reads, in the order in which it reads them.
+func (c *Checker) selectSteps(ctx context.Context, steps []plan.Step) []checkedStep {
+	var selected []checkedStep
+	for _, step := range steps {
+		if awaited := c.needsHealthCheck(ctx, step); awaited || plan.NeedsFingerprint(step) {
+			selected = slices.DeleteFunc(selected, func(s checkedStep) bool { return s.Ref.Key() == step.Ref.Key() })
+			selected = append(selected, checkedStep{Step: step, needsHealthCheck: awaited})
+		}
+	}
+	// Read the awaited objects before the others. In the opposite order, someone could repair a ConfigMap by hand just
+	// after it was verified, and the workload would look healthy with a change that is not the rollout's.
+	others := slices.DeleteFunc(slices.Clone(selected), func(s checkedStep) bool { return s.needsHealthCheck })
+	return append(slices.DeleteFunc(selected, func(s checkedStep) bool { return !s.needsHealthCheck }), others...)
+}
+
+// needsHealthCheck reports whether the member's policy waits for the object that a step leaves behind.
+func (c *Checker) needsHealthCheck(ctx context.Context, step plan.Step) bool {
+	policy := c.Policy.For(c.MemberName)
+	switch {
+	case step.IsTrafficPatch || step.Op.GetDelete() != nil:
+		return false
+	case step.Ref.IsWorkload():
+		return true
+	case step.Manifest != nil:
+		return policy.ShouldWaitFor(step.Manifest)
+	case step.Ref.IsNativeKind():
+		return false
+	}
+	// A patch or a scale has no manifest, so only the live object shows whether it has opted in. If the object cannot
+	// be read, assume that it has.
+	live, a := c.Client.GetObject(ctx, c.MemberName, member.NewGet(step.Ref))
+	return !a.OK() || policy.ShouldWaitFor(live)
+}
+
+// readWorstStatus reads the status of the awaited objects. If verify is true, it also reads all other objects. It
+// returns the first failed object, or else the progressing object that will fail first, or else a success.
+func (c *Checker) readWorstStatus(ctx context.Context, verify bool) (step plan.Step, worst objectStatus) {
+	worst.result = &rollout.Result{Code: rollout.Success}
+	for _, s := range c.steps {
+		if !verify && !s.needsHealthCheck || c.Detail.Objects[s.Ref.Key()].RanToCompletion {
+			continue
+		}
+		switch o := c.readCurrentStatus(ctx, s.Step); {
+		case o.result != nil && o.result.Code != rollout.Success:
+			return s.Step, o
+		case o.result == nil && (worst.result != nil || o.failsBefore(worst.failsAt)):
+			step, worst = s.Step, o
+		}
+	}
+	return step, worst
+}
+
+// readCurrentStatus reads and assesses a step's object. The first read after a change waits briefly for the object's
+// controller, because the object cannot be healthy before the controller has seen the change.
+func (c *Checker) readCurrentStatus(ctx context.Context, step plan.Step) objectStatus {
+	t := c.Detail.Objects[step.Ref.Key()]
+	version := t.UnobservedVersion
+	if version == "" {
+		return c.readHealth(ctx, step, "", 0)
+	}
+	t.UnobservedVersion = ""
+	c.Detail.Objects[step.Ref.Key()] = t
+	// Count from the start of the check, so that the waits for several objects do not add up. Leave half of the
+	// remaining time, so that a short timeout still reports the object's status.
+	wait := WatchTimeout - time.Since(c.Detail.FirstCheckAt)
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return c.readHealth(ctx, step, version, wait)
+}
+
+// awaitChange returns an object's latest status when the object changes, when its fail-after limit expires, or at the
+// given time.
+func (c *Checker) awaitChange(ctx context.Context, step plan.Step, last objectStatus,
+	until time.Time) objectStatus {
+	if last.failsBefore(until) {
+		until = last.failsAt
+	}
+	if !last.healthyAt.IsZero() && last.healthyAt.Before(until) {
+		until = last.healthyAt
+	}
+	start := time.Now()
+	o := c.readHealth(ctx, step, last.resourceVersion, time.Until(until))
+	if o.result == nil && (o.resourceVersion == last.resourceVersion || o.resourceVersion == "") {
+		// Sleep to avoid a busy loop. The read returns immediately if the agent is disconnected or too old to support
+		// watching.
+		_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // The caller checks ctx.
+	}
+	return o
+}
+
+// readHealth is like readObjectStatus, but also compares the object with the time when its member became healthy.
+func (c *Checker) readHealth(ctx context.Context, step plan.Step, afterVersion string,
+	wait time.Duration) objectStatus {
+	key, o := step.Ref.Key(), c.readObjectStatus(ctx, step, afterVersion, wait)
+	switch isHealthy := o.result != nil && o.result.Code == rollout.Success; {
+	case o.live == nil || !isHealthy && (o.result != nil || !c.Detail.WasHealthy):
+		return o
+	case !c.Detail.WasHealthy: // A container may restart until all of the member's objects are healthy.
+		c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = nil })
+	case !isHealthy && !o.problem.IsDegraded && isOnlyScaling(c.Detail.Objects[key].Soak, o.live):
+		o.result = &rollout.Result{Code: rollout.Success}
+	}
+	if !c.IsNewRevision(key) {
+		return o
+	}
+	switch r := c.checkRestarts(ctx, key, o); r.Code {
+	case rollout.Success:
+		return o
+	case rollout.Unknown:
+		return objectStatus{problem: r.Problem}
+	default:
+		return objectStatus{result: &r}
+	}
+}
+
+// readObjectStatus reads and assesses a step's object. If afterVersion is set, the agent first waits for up to wait
+// for the object to have a different resourceVersion.
+func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVersion string,
+	wait time.Duration) objectStatus {
+	key := step.Ref.Key()
+	t, tracked := c.Detail.Objects[key]
+	if !tracked {
+		t.Ref = step.Ref
+	}
+	get := member.NewGet(t.Ref)
+	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsNativeKind()
+	if afterVersion != "" && wait > 0 {
+		// Round up, so that the agent does not respond just before a fail-after limit expires.
+		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
+	}
+	live, a := c.Client.GetObject(ctx, c.MemberName, get)
+	if !a.OK() {
+		// Near the deadline, wait for ctx to end. The agent can abort the read slightly earlier, and that error must
+		// not replace the reason why the object is unhealthy.
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < member.RetryInterval {
+			<-ctx.Done()
+		}
+		reason := t.Ref.String() + ": " + a.ToProblem(nil, step.MayTouchSecret).Reason
+		return objectStatus{problem: rollout.Problem{Reason: reason}}
+	}
+	current := a.Decoder.ContentFingerprint(live)
+	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
+		t.FingerprintAfter = new(live.Fingerprint())
+		c.Detail.Objects[key] = t
+	}
+	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
+		return objectStatus{result: &rollout.Result{Code: verdict, Problem: rollout.Problemf(format, args...)},
+			live: live, restartCount: a.Outcome.RestartCount}
+	}
+	switch {
+	case live == nil && t.Ref.IsJobOrPod():
+		return finalResult(rollout.Failure, "%s was deleted before its result was known", t.Ref)
+	case live == nil:
+		return finalResult(rollout.Conflict, "%s was deleted", t.Ref)
+	case !t.FingerprintAfter.Matches(current):
+		return finalResult(rollout.Conflict, "%s no longer has this change", t.Ref)
+	case current.Replicas < t.FingerprintAfter.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
+		// Treat a scale-down as a conflict, because a broken workload looks healthy once its pods are gone.
+		return finalResult(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
+	case step.Op.GetRolloutPause() != nil:
+		return finalResult(rollout.Success, "")
+	}
+	// A cause that is older than the rollout gets the full fail-after limit, even if no pipeline started the rollout.
+	for _, cause := range a.Outcome.GetCauses() {
+		cause.AgeMs = min(cause.GetAgeMs(), uint64(time.Since(c.Detail.FirstCheckAt).Milliseconds()))
+	}
+	status := c.Policy.For(c.MemberName).Assess(live, a.Outcome.GetCauses())
+	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
+	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.Outcome.GetCauses()) > 0)
+	if mayQuoteSecret && status.Reason != "" {
+		status.Reason = redact.Text(step.Op, status.Reason) // Redact first, because truncation can split a value.
+	}
+	problem := HealthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
+	problem.IsDegraded = status.IsDegraded
+	switch status.State {
+	case health.Healthy:
+		t.RanToCompletion = t.Ref.HasKind("job") || t.Ref.HasKind("pod") &&
+			live.NestedObject("status").StringField("phase") == "Succeeded"
+		t.Soak = withHealthyState(t.Soak, live)
+		c.Detail.Objects[key] = t
+		return finalResult(rollout.Success, "")
+	case health.Failed:
+		if status.OverridesClouddriver {
+			c.OnEarlyFailure()
+		}
+		return objectStatus{result: &rollout.Result{Code: rollout.Failure, Problem: problem}}
+	}
+	o := objectStatus{live: live, problem: problem, restartCount: a.Outcome.RestartCount,
+		resourceVersion: live.NestedObject("metadata").StringField("resourceVersion")}
+	if status.TimeUntilFailure > 0 {
+		o.failsAt = time.Now().Add(status.TimeUntilFailure)
+	}
+	o.namesProbe = slices.ContainsFunc(a.Outcome.GetCauses(), func(cause *linkv1.Cause) bool {
+		return cause.GetType() == linkv1.Cause_TYPE_PROBE_FAILURE
+	})
+	if status.TimeUntilHealthy > 0 {
+		o.healthyAt = time.Now().Add(status.TimeUntilHealthy)
+	}
+	return o
+}
+
+// HealthProblem returns the problem of an object that is not healthy. If mayQuoteSecret is true, the reason appears
+// only in Problem.Detail, which is not stored.
+func HealthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Problem {
+	reason := truncate.Text(status.Reason, member.MaxReasonLength)
+	if mayQuoteSecret {
+		return rollout.Problem{Reason: redact.HealthMessage, Summary: redact.HealthMessage, Detail: reason}
+	}
+	return rollout.Problem{Reason: reason, Summary: truncate.Text(status.Summary, member.MaxReasonLength)}
+}

@@ -1,0 +1,189 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file finds the containers that restart and the pods that are replaced after a workload has become healthy. The
+// status of a workload is not enough: a container can restart between two reads, or so quickly that its pod stays
+// ready.
+
+// podListInterval is how often a soak lists the pods of a workload, in addition to its start and its end.
+const podListInterval = 30 * time.Second
+
+// checkRestarts is like readPods, but lists no pods if the agent has found no restart.
+func (c *Checker) checkRestarts(ctx context.Context, key string, o objectStatus) rollout.Result {
+	if o.restartCount != nil && *o.restartCount == 0 {
+		c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = map[string]int64{} })
+		return rollout.Result{Code: rollout.Success}
+	}
+	_, r := c.readPods(ctx, key, o)
+	return r
+}
+
+// checkSoakedPods checks that the pods of a healthy workload have not restarted, and have not all been replaced. Unless
+// force is true, it does nothing if the pods were read recently and the agent has found no new restart.
+func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatus, force bool) rollout.Result {
+	t := c.Detail.Objects[key]
+	force = force || o.restartCount != nil && *o.restartCount > t.Soak.RestartCount()
+	if !force && time.Since(t.Soak.PodsListedAt) < podListInterval {
+		return rollout.Result{Code: rollout.Success}
+	}
+	pods, r := c.readPods(ctx, key, o)
+	if r.Code != rollout.Success {
+		return r
+	}
+	ready := map[string]bool{}
+	for _, pod := range pods {
+		if hasCondition(pod, "Ready") && !isDisrupted(pod) {
+			ready[uidOf(pod)] = true
+		}
+	}
+	c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
+	if pods != nil && len(t.Soak.ReadyPodUIDs) > 0 && countRemainingPods(t.Soak.ReadyPodUIDs, pods) == 0 {
+		r = unknownHealth(rollout.Problemf("%s: all pods were replaced", t.Ref))
+		r.PodsWereReplaced = true
+	}
+	return r
+}
+
+// readPods returns the pods of an object, or nil if it has no list of pods. It fails if a container has restarted since
+// the previous call.
+func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]plan.Object, rollout.Result) {
+	t, success := c.Detail.Objects[key], rollout.Result{Code: rollout.Success}
+	if t.RanToCompletion || !t.Ref.IsWorkload() && !plan.HasPodTemplate(o.live) {
+		return nil, success
+	}
+	pods, a := c.listPods(ctx, o.live)
+	if a.FailedWith("Forbidden") || errors.Is(a.Err, member.ErrOutputTooLong) {
+		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
+	}
+	if !a.OK() {
+		return nil, unknownHealth(rollout.Problemf("%s: cannot list pods: %s", t.Ref, a.ToProblem(nil, false).Reason))
+	}
+	restarts := map[string]int64{}
+	for _, pod := range pods {
+		status := pod.NestedObject("status")
+		// A terminated pod may be left from an older revision, whose restarts the agent's count does not include.
+		isActive := status.StringField("phase") != "Failed" && status.StringField("phase") != "Succeeded"
+		for _, container := range slices.Concat(status.ListField("containerStatuses"), sidecarStatuses(pod)) {
+			id, count := uidOf(pod)+"/"+container.StringField("name"), container.IntField("restartCount")
+			switch hasRestarted := isActive && t.Soak.Restarts != nil && count > t.Soak.Restarts[id]; {
+			case hasRestarted && o.namesProbe: // The exit code would not show that a probe killed the container.
+				return nil, rollout.Result{Problem: o.problem}
+			case hasRestarted:
+				return nil, rollout.Result{Problem: restartProblem(t.Ref, pod, container)}
+			case count > 0:
+				restarts[id] = count
+			}
+		}
+	}
+	c.updateSoak(key, func(s *journal.SoakedObject) { s.Restarts = restarts })
+	return pods, success
+}
+
+// countRemainingPods returns how many of the pods with the given UIDs still exist and are not being disrupted.
+func countRemainingPods(uids map[string]bool, pods []plan.Object) (n int64) {
+	for _, pod := range pods {
+		if uids[uidOf(pod)] && !isDisrupted(pod) {
+			n++
+		}
+	}
+	return n
+}
+
+// isDisrupted reports whether the cluster ends a pod, as in a drain, a preemption or a node shutdown. A pod that is
+// evicted for exceeding its own limits does not have this condition.
+func isDisrupted(pod plan.Object) bool { return hasCondition(pod, "DisruptionTarget") }
+
+func hasCondition(pod plan.Object, conditionType string) bool {
+	return slices.ContainsFunc(pod.NestedObject("status").ListField("conditions"), func(c plan.Object) bool {
+		return c.StringField("type") == conditionType && c.StringField("status") == "True"
+	})
+}
+
+func uidOf(o plan.Object) string { return o.NestedObject("metadata").StringField("uid") }
+
+// sidecarStatuses returns the statuses of the init containers that keep running. The other init containers do not
+// count, because a pod that is added during the soak may retry them.
+func sidecarStatuses(pod plan.Object) []plan.Object {
+	containers := pod.NestedObject("spec").ListField("initContainers")
+	return slices.DeleteFunc(pod.NestedObject("status").ListField("initContainerStatuses"), func(s plan.Object) bool {
+		return !slices.ContainsFunc(containers, func(c plan.Object) bool {
+			return c.StringField("name") == s.StringField("name") && c.StringField("restartPolicy") == "Always"
+		})
+	})
+}
+
+func restartProblem(workload plan.Ref, pod, container plan.Object) rollout.Problem {
+	cause := fmt.Sprintf("container %.63q restarted", container.StringField("name"))
+	if exit := container.NestedObject("lastState", "terminated"); exit != nil {
+		cause += fmt.Sprintf(", last exit code %d", exit.IntField("exitCode"))
+		if exit.StringField("reason") == "OOMKilled" {
+			cause += ", out of memory (OOMKilled)"
+		}
+	}
+	return rollout.Problem{Reason: fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
+		Summary: fmt.Sprintf("%s: %s", workload, cause)}
+}
+
+// listPods returns the pods of a workload, except those that are being deleted. The list is nil if the workload has no
+// selector.
+func (c *Checker) listPods(ctx context.Context, workload plan.Object) (pods []plan.Object, a member.Result) {
+	ref := workload.Ref()
+	// An Argo Rollout that refers to a Deployment has its selector only in its status.
+	selector := cmp.Or(workload.PodSelector(), workload.NestedObject("status").StringField("selector"))
+	switch {
+	case ref.HasKind("pod"):
+		return []plan.Object{workload}, member.Success(c.MemberName)
+	case selector == "" && workload.NestedObject("spec", "selector") == nil:
+		return nil, member.Success(c.MemberName)
+	}
+	list := &linkv1.List{Kinds: []string{"pod"}, Namespace: ref.Namespace, LabelSelector: selector}
+	a = c.Client.Read(ctx, c.MemberName,
+		&linkv1.Operation{Operation: &linkv1.Operation_List{List: list}, Caller: member.CallerOf(ctx)})
+	if !a.OK() {
+		return nil, a
+	}
+	var response plan.Object
+	response, a.Err = a.DecodeObject()
+	return slices.DeleteFunc(append([]plan.Object{}, response.ListField("items")...), func(pod plan.Object) bool {
+		return !isPodOf(pod, ref) || pod.NestedObject("metadata")["deletionTimestamp"] != nil
+	}), a
+}
+
+// isPodOf reports whether a pod belongs to a workload. The selector does not show that, because all versions of a
+// ReplicaSet in a blue/green deploy share their selector.
+func isPodOf(pod plan.Object, workload plan.Ref) bool {
+	return slices.ContainsFunc(pod.NestedObject("metadata").ListField("ownerReferences"),
+		func(owner plan.Object) bool {
+			name := owner.StringField("name")
+			// A Deployment or an Argo Rollout names each ReplicaSet after the hash of its pod template.
+			if labels := pod.Labels(); !workload.HasKind("replicaSet") {
+				hash := cmp.Or(labels["rollouts-pod-template-hash"], labels["pod-template-hash"])
+				name = strings.TrimSuffix(name, "-"+hash)
+			}
+			return name == workload.Name
+		})
+}
+
+// countPods returns the number of ready pods and the number of desired pods of a controller.
+func countPods(controller plan.Object) (ready, desired int64) {
+	status := controller.NestedObject("status")
+	if controller.Ref().HasKind("daemonSet") {
+		return status.IntField("numberReady"), status.IntField("desiredNumberScheduled")
+	}
+	return status.IntField("readyReplicas"), controller.NestedObject("spec").IntField("replicas")
+}

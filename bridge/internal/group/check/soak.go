@@ -1,0 +1,181 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+)
+
+// This file runs the SoakCheck action: it verifies that one member stays healthy for a few seconds.
+
+// MaxSoakWatches limits the objects that one check watches, because each watch counts toward the agent's limit of
+// concurrent operations. An object beyond the limit is read once in each check instead.
+const MaxSoakWatches = 8
+
+// withHealthyState returns s with the pod counts of a healthy object.
+func withHealthyState(s journal.SoakedObject, live plan.Object) journal.SoakedObject {
+	ready, desired := countPods(live)
+	s.DesiredPods = desired
+	if live.Ref().IsController() || ready > 0 {
+		s.ReadyPods = &ready
+	}
+	return s
+}
+
+// isOnlyScaling reports whether a progressing object has a new size, and has lost no ready pod that it still needs.
+func isOnlyScaling(s journal.SoakedObject, live plan.Object) bool {
+	ready, desired := countPods(live)
+	return desired != s.DesiredPods && (s.ReadyPods == nil || ready >= min(*s.ReadyPods, desired))
+}
+
+// Soak checks that the awaited objects of a member are healthy during all of a.Duration.
+func (c *Checker) Soak(ctx context.Context, a rollout.SoakCheck) rollout.Result {
+	p := c.Plan
+	if p.PlanningFailed() {
+		return rollout.Result{Problem: p.Problem}
+	}
+	c.Client = c.Client.WithRepeatedReads()
+	readCtx, cancel := context.WithTimeout(ctx, a.Duration+member.ReadTimeout)
+	defer cancel()
+	c.steps = slices.DeleteFunc(c.selectSteps(readCtx, p.Steps), func(s checkedStep) bool {
+		return c.Detail.Objects[s.Ref.Key()].RanToCompletion
+	})
+	start := time.Now()
+	result := c.soakObjects(readCtx, a)
+	switch {
+	case result.Code == rollout.Unknown:
+		_ = backoff.Sleep(ctx, member.RetryInterval-time.Since(start)) // Avoid a busy loop if reads fail immediately.
+	case result.Code != rollout.Success && ctx.Err() == nil:
+		c.OnSoakFailure()
+		result.Problem = result.WithPrefix("failed during the soak: ")
+	}
+	return result
+}
+
+// soakObjects watches the awaited objects concurrently, and then reads the objects that it could not watch. It returns
+// the worst result.
+func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.Result {
+	// Read the objects without a health check only at the end of the soak, unless they are the only objects.
+	readAll := a.IsLast || !slices.ContainsFunc(c.steps, func(s checkedStep) bool { return s.needsHealthCheck })
+	var watched, polled []plan.Step
+	for _, s := range c.steps {
+		switch {
+		case s.needsHealthCheck && len(watched) < MaxSoakWatches:
+			watched = append(watched, s.Step)
+		case s.needsHealthCheck || readAll:
+			polled = append(polled, s.Step)
+		}
+	}
+	end := time.Now().Add(a.Duration)
+	result := c.watchObjects(ctx, watched, end, a.IsLast)
+	if result.Code == rollout.Success && backoff.Sleep(ctx, time.Until(end)) != nil {
+		return unknownHealth(rollout.Problemf("the check was interrupted"))
+	}
+	for _, step := range polled {
+		if result.Code == rollout.Success {
+			result = c.soakObject(ctx, step, 0, a.IsLast)
+		}
+	}
+	return result
+}
+
+// watchObjects runs soakObject for all steps concurrently. A failure takes precedence over an unknown result.
+func (c *Checker) watchObjects(ctx context.Context, steps []plan.Step, end time.Time,
+	isLast bool) rollout.Result {
+	results, checkers := make([]rollout.Result, len(steps)), make([]Checker, len(steps))
+	var wg sync.WaitGroup
+	for i, step := range steps {
+		// Give each goroutine its own copy of the member's detail, which a read modifies.
+		checkers[i] = *c
+		checkers[i].Detail = c.Detail.Clone()
+		wg.Go(func() { results[i] = checkers[i].soakObject(ctx, step, time.Until(end), isLast) })
+	}
+	wg.Wait()
+	worst := rollout.Result{Code: rollout.Success}
+	for i, step := range steps {
+		if t, tracked := checkers[i].Detail.Objects[step.Ref.Key()]; tracked {
+			c.Detail.Objects[step.Ref.Key()] = t
+		}
+		if r := results[i]; r.Code != rollout.Success && (worst.Code == rollout.Success ||
+			worst.Code == rollout.Unknown && (r.Code != rollout.Unknown || r.PodsWereReplaced)) {
+			worst = r
+		}
+	}
+	return worst
+}
+
+// soakObject assesses every version of an object during the given time, or only the current version if that time is
+// zero. It then checks that the object's containers have not restarted.
+func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.Duration,
+	isLast bool) rollout.Result {
+	key, end := step.Ref.Key(), time.Now().Add(duration)
+	version := c.Detail.Objects[key].Soak.HealthyVersion
+	c.updateSoak(key, func(s *journal.SoakedObject) { s.HealthyVersion = "" })
+	for {
+		start := time.Now()
+		o := c.readObjectStatus(ctx, step, version, time.Until(end))
+		if r := c.assessSoakStatus(ctx, key, o); r.Code != rollout.Success {
+			return r
+		}
+		previous := version
+		version = o.live.NestedObject("metadata").StringField("resourceVersion")
+		done := !time.Now().Before(end) || c.Detail.Objects[key].RanToCompletion
+		if r := c.checkSoakedPods(ctx, key, o, done && isLast); r.Code != rollout.Success {
+			return r
+		}
+		if done {
+			c.updateSoak(key, func(s *journal.SoakedObject) { s.HealthyVersion = version })
+			return rollout.Result{Code: rollout.Success}
+		}
+		// Poll if the agent is too old to support watching, and therefore returned the same version immediately.
+		if version == previous &&
+			backoff.Sleep(ctx, min(member.RetryInterval-time.Since(start), time.Until(end))) != nil {
+			return unknownHealth(rollout.Problemf("the check was interrupted"))
+		}
+	}
+}
+
+// assessSoakStatus returns what the status of an object means for a soak.
+func (c *Checker) assessSoakStatus(ctx context.Context, key string, o objectStatus) rollout.Result {
+	switch {
+	case o.result != nil:
+		return *o.result
+	case o.live == nil:
+		return unknownHealth(o.problem)
+	}
+	pods, r := c.readPods(ctx, key, o)
+	if r.Code != rollout.Success {
+		return r
+	}
+	c.updateSoak(key, func(s *journal.SoakedObject) { s.PodsListedAt = time.Time{} })
+	// An autoscaler, a new node or a drain is neither a failure nor proof of health. In each case, the pods that were
+	// ready and still exist remain ready.
+	s := c.Detail.Objects[key].Soak
+	ready, needed := countPods(o.live)
+	if pods != nil {
+		needed = min(needed, countRemainingPods(s.ReadyPodUIDs, pods))
+	}
+	if isOnlyScaling(s, o.live) || s.ReadyPods != nil && ready >= min(*s.ReadyPods, needed) {
+		return unknownHealth(o.problem)
+	}
+	return rollout.Result{Problem: o.problem}
+}
+
+func unknownHealth(problem rollout.Problem) rollout.Result {
+	return rollout.Result{Code: rollout.Unknown, Problem: problem}
+}
+
+// updateSoak modifies what the rollout remembers about a tracked object.
+func (c *Checker) updateSoak(key string, update func(*journal.SoakedObject)) {
+	if t, tracked := c.Detail.Objects[key]; tracked {
+		update(&t.Soak)
+		c.Detail.Objects[key] = t
+	}
+}

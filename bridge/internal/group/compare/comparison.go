@@ -1,0 +1,168 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/internal/redact"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file has the parts that a preview (preview.go) shares with a drift check (drift.go).
+
+const (
+	// comparisonTimeout limits a whole preview or drift check, including its wait for other comparisons.
+	comparisonTimeout = 10 * time.Minute
+	// maxConcurrentComparisons limits the previews and drift checks that hold manifests and results in memory.
+	maxConcurrentComparisons = 4
+)
+
+// Options configures a Comparer.
+type Options struct {
+	Directory    *registry.Directory
+	Pool         *member.Pool
+	DesiredState *desired.State
+}
+
+// Comparer runs the previews and drift checks of all groups.
+type Comparer struct {
+	Options
+
+	comparisons comparisonCounter
+	// comparisonSlots, listBytes and comparisonListSlot limit the memory of previews and drift checks. A list that does
+	// not fit in listBytes takes comparisonListSlot.
+	comparisonSlots, comparisonListSlot chan struct{}
+	listBytes                           atomic.Int64
+}
+
+// New returns a Comparer.
+func New(opts Options, metrics prometheus.Registerer) *Comparer {
+	return &Comparer{Options: opts, comparisons: newComparisonCounter(metrics),
+		comparisonSlots: make(chan struct{}, maxConcurrentComparisons), comparisonListSlot: make(chan struct{}, 1)}
+}
+
+// comparison is one preview or drift check.
+type comparison struct {
+	comparer *Comparer
+	members  []string
+	// states has the state of each member, until that member has been compared.
+	states []*memberComparison
+}
+
+// memberComparison is a preview or a drift check of one member. It only reads and runs dry runs.
+type memberComparison struct {
+	ctx      context.Context
+	comparer *Comparer
+	client   member.Client
+	member   string
+	// versions has an entry for the key of each versioned manifest of a preview.
+	versions map[string]*memberVersions
+	// autoscalers caches the autoscalers of the last namespace of a drift check.
+	autoscalers *namespaceAutoscalers
+	results     []resourceResult
+	// problem is why the member cannot be compared. If it is set, the results are discarded.
+	problem string
+}
+
+type resourceResult struct {
+	ref    plan.Ref
+	result diff.Result
+}
+
+// startComparison waits until a preview or a drift check may start. The caller must call done.
+func (cr *Comparer) startComparison(ctx context.Context, group string,
+	members []string) (_ *comparison, done func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
+	select {
+	case cr.comparisonSlots <- struct{}{}:
+	case <-ctx.Done():
+		cancel()
+		return nil, nil, fmt.Errorf("the bridge is busy with other diffs and drift checks: %w", ctx.Err())
+	}
+	run := &comparison{comparer: cr, members: members}
+	for _, account := range members {
+		run.states = append(run.states,
+			&memberComparison{ctx: ctx, comparer: cr, client: cr.Pool.PreviewClient(group), member: account,
+				versions: map[string]*memberVersions{}})
+	}
+	return run, func() {
+		cancel()
+		<-cr.comparisonSlots
+	}, nil
+}
+
+// prepare calls fn for each member, for work that must finish in all members before any member is compared.
+func (run *comparison) prepare(fn func(*memberComparison)) {
+	member.ForEach(run.members, func(i int, _ string) { fn(run.states[i]) })
+}
+
+// compare calls fn for each member that has no problem yet, and folds the results. ctx is the caller's context, and
+// command is the label for the metric.
+func (run *comparison) compare(ctx context.Context, command string, fn func(*memberComparison)) (*diff.Report, error) {
+	var mu sync.Mutex
+	collector := diff.Collector{Audience: diff.Privileged}
+	member.ForEach(run.members, func(i int, account string) {
+		c := run.states[i]
+		if run.states[i] = nil; c.problem == "" {
+			fn(c)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if c.problem != "" {
+			collector.AddNotCompared(account, c.problem)
+			return
+		}
+		for _, r := range c.results {
+			collector.Add(account, r.ref, r.result)
+		}
+	})
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	report := collector.Report()
+	run.comparer.comparisons.record(command, report)
+	return report, nil
+}
+
+// recordFailure returns the unknown result for a failed operation. If no later operation can succeed either, it sets
+// c.problem. If secret is true, the result has only the invalid fields from the cluster's message.
+func (c *memberComparison) recordFailure(a member.Result, secret bool) diff.Result {
+	r := diff.Result{Action: diff.Unknown, Note: a.ErrorMessage(nil)}
+	switch failures := a.Outcome.GetFailures(); {
+	case c.ctx.Err() != nil:
+		c.problem = "timed out after " + comparisonTimeout.String()
+	case a.IsDisconnected():
+		c.problem = r.Note
+		if errors.As(a.Err, new(*operations.DisconnectedError)) { // Its message differs for each member.
+			c.problem = diff.NoteDisconnected
+		}
+	case len(failures) == 0:
+	case failures[0].GetCause() == linkv1.Failure_CAUSE_UNREACHABLE:
+		c.problem = "the agent cannot reach the API server"
+	case secret:
+		r.Note = redact.FailureWithFields(failures[0])
+	case failures[0].GetCause() == linkv1.Failure_CAUSE_SERVER:
+		r.Note = failures[0].GetMessage() // Omit kubectl's prefix, which quotes the whole patch.
+	}
+	return r
+}
+
+// dryRun returns the object that an operation would leave. The object is nil if the dry run failed.
+func (c *memberComparison) dryRun(op *linkv1.Operation) (expected plan.Object, a member.Result) {
+	if a = c.client.RunWithReadTimeout(c.ctx, c.member, plan.AsDryRun(op), member.NewObjectBuffer()); a.OK() {
+		expected, a.Err = a.DecodeObject()
+	}
+	return expected, a
+}

@@ -1,0 +1,194 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/capture"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// applier runs one Apply action.
+type applier struct {
+	*execution
+
+	// client is already admitted on the member.
+	client member.Client
+}
+
+// applyToMember runs the plan of one member. It calls mayChange just before the first change, and changes nothing if
+// mayChange returns false.
+func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
+	account, p, detail := a.Member, ap.Plans[a.Member], ap.memberDetail(a.Member)
+	defer ap.setMemberDetail(account, detail)
+	if detail.AppliedByEarlierAttempt {
+		return rollout.Result{Code: rollout.Success}
+	}
+	if p.PlanningFailed() {
+		return rollout.Result{Problem: p.Problem, NothingChanged: true}
+	}
+	// The member's restrictions and permissions may have changed since the dry run.
+	if err := cmp.Or(ap.Directory.ValidateScope(ctx, account, p.Plan),
+		ap.Directory.Authorize(ctx, registry.ActionWrite, account)); err != nil {
+		return rollout.Result{Problem: rollout.Problemf("%s", err), NothingChanged: true}
+	}
+	hasLedger := a.Resumed && ap.waitForOriginalAgent(ctx, account, detail)
+	recorder := ap.newStateRecorder(ap.client, account, a.Resumed)
+	if r := ap.checkForConcurrentChanges(ctx, a, detail, recorder.Before); r.Code != rollout.Success {
+		r.NothingChanged = true
+		return r
+	}
+	if r := recorder.StorePreviousState(ctx, detail, mayChange); r.Code != rollout.Success {
+		return r
+	}
+	if !mayChange() {
+		return rollout.Result{Code: rollout.Deferred}
+	}
+	defer recorder.StoreOutcomes(ctx, detail)
+	detail.PlanDigest = p.Digest
+	results := &journal.Outputs{Member: account}
+	for i, step := range p.Steps {
+		var result member.Result
+		if a.Resumed {
+			result = ap.resumeStep(ctx, account, i, detail, hasLedger)
+		} else {
+			result = ap.runStep(ctx, account, i, "")
+		}
+		if step.IsTrafficPatch && result.IsNotFound() { // The pod has terminated since it was listed.
+			result = member.Success(account)
+		}
+		if !result.OK() {
+			ap.recordDisconnected(result)
+			r := ap.stepFailure(account, step, result.ToProblem(step.Op, step.MayTouchSecret))
+			r.NothingChanged = i == 0 && result.ChangedNothing(step)
+			recorder.RecordFailure(i, result.ChangedNothing(step))
+			return r
+		}
+		after, failed := ap.recordFingerprint(ctx, step, detail, result)
+		if !failed.OK() {
+			recorder.RecordFailure(i, false)
+			problem := failed.ToProblem(nil, step.MayTouchSecret)
+			return ap.stepFailure(account, step, rollout.Problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
+		}
+		recorder.RecordSuccess(ctx, step, result, after)
+		results.Add(step, result)
+	}
+	ap.mu.Lock()
+	defer ap.mu.Unlock()
+	if ap.outputs == nil {
+		ap.outputs = results
+	}
+	return rollout.Result{Code: rollout.Success}
+}
+
+// checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if
+// someone else has changed them. A user may have deployed directly to the member since the dry run, and the rollout
+// must not overwrite that newer change. It adds the objects that it reads to reads.
+func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply, detail *journal.MemberDetail,
+	reads map[string]capture.ObjectRead) rollout.Result {
+	ap.mu.Lock()
+	overlapped := ap.detail.ConflictingMembers[a.Member]
+	ap.mu.Unlock()
+	for _, step := range ap.Plans[a.Member].Steps {
+		t, tracked := detail.Objects[step.Ref.Key()]
+		if !tracked || t.FingerprintBefore == nil || step.Op.GetDelete() != nil {
+			continue
+		}
+		live, res := ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout),
+			a.Member, t.Ref)
+		if !res.OK() {
+			ap.recordDisconnected(res)
+			return ap.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))
+		}
+		reads[step.Ref.Key()] = capture.ObjectRead{Object: live, Content: res.Output}
+		current := res.Decoder.Fingerprint(live)
+		unchanged := t.FingerprintBefore.ContentHash == current.ContentHash || t.ExpectedFingerprint != nil &&
+			t.ExpectedFingerprint.ContentHash == current.ContentHash
+		if t.ExpectedFingerprint == nil && step.Manifest != nil && live != nil {
+			// The dry run returned no expected object, so compare with the manifest. Another rollout may have applied
+			// the same manifest since the dry run.
+			unchanged = unchanged || live.HasContent(step.Manifest)
+		}
+		// In a resumed rollout, the difference may be a change that the previous owner made.
+		maybeOwnChange := a.Resumed && (t.ExpectedFingerprint == nil || step.IsRecreate)
+		switch {
+		case hasVersionCollision(step, live):
+			return rollout.Result{Code: rollout.Conflict, Problem: versionCollisionProblem(step)}
+		case step.Ref.IsController() && !unchanged && !maybeOwnChange && !overlapped:
+			return rollout.Result{Code: rollout.Conflict,
+				Problem: rollout.Problemf("%s was changed after the rollout started", step.Ref)}
+		case !a.Resumed:
+			t.FingerprintBefore = &current
+			detail.Objects[step.Ref.Key()] = t
+		}
+	}
+	return rollout.Result{Code: rollout.Success}
+}
+
+// runStep sends step i to a member. The operation ID is derived from the rollout ID, the member, the step and the
+// attempt argument. A step that is sent twice with the same attempt therefore has the same ID, and the agent runs it
+// only once.
+func (ap applier) runStep(ctx context.Context, account string, i int, attempt string) member.Result {
+	op := ap.Plans[account].Steps[i].Op
+	if i > 0 {
+		attempt += fmt.Sprint("step", i)
+	}
+	a := ap.runOp(ctx, account, op, attempt)
+	// Like Clouddriver, create the object if there is nothing to replace.
+	if op.GetReplace() != nil && a.FailedWith("NotFound") {
+		return ap.runOp(ctx, account, plan.AsCreate(op), attempt+"create")
+	}
+	return a
+}
+
+func (ap applier) runOp(ctx context.Context, account string, op *linkv1.Operation, attempt string) member.Result {
+	ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
+	defer cancel()
+	sum := sha256.Sum256([]byte(ap.id + "/" + attempt + "/" + account))
+	for {
+		if ap.lease.IsLost() {
+			return member.Result{Member: account, Err: journal.ErrTakenOver}
+		}
+		// Retry on link.ErrDuplicate. It means that the rollout's previous owner runs in this process and is still
+		// waiting for the operation with this ID.
+		a := ap.client.Write(ctx, account, op, hex.EncodeToString(sum[:16]))
+		if !errors.Is(a.Err, link.ErrDuplicate) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
+			return a
+		}
+	}
+}
+
+// recordFingerprint records the fingerprint of an object that a step has just changed, and returns the object if it
+// needs a fingerprint. If the object cannot be read, it returns the failed result.
+func (ap applier) recordFingerprint(ctx context.Context, step plan.Step, detail *journal.MemberDetail,
+	result member.Result) (capture.ObjectRead, member.Result) {
+	if !plan.NeedsFingerprint(step) {
+		return capture.ObjectRead{}, member.Success(result.Member)
+	}
+	live, err := result.DecodeObject()
+	if err != nil { // The output has no object, because only apply, create and replace print one.
+		if live, result = ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), result.Member,
+			step.Ref); !result.OK() {
+			return capture.ObjectRead{}, result
+		}
+	}
+	t := detail.Objects[step.Ref.Key()]
+	if t.Ref, t.FingerprintAfter = step.Ref, new(result.Decoder.Fingerprint(live)); live != nil {
+		t.Ref = live.Ref()
+	}
+	t.UnobservedVersion = live.UnobservedVersion()
+	detail.Objects[step.Ref.Key()] = t
+	return capture.ObjectRead{Object: live, Content: result.Output}, member.Success(result.Member)
+}

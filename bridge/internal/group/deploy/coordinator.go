@@ -1,0 +1,218 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file selects the members of a new rollout, or loads an existing rollout from the journal.
+
+// coordinator takes one rollout through its phases.
+type coordinator struct {
+	*execution
+
+	deployer  *Deployer
+	client    member.Client
+	preflight *preflight
+	saver     *saver
+	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
+	saveFailed bool
+}
+
+func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordinator {
+	caller, client := call.CallerOf(ctx), d.Pool.Client(r.Spec.Name).WithSharedDecoder()
+	e := &execution{
+		rolloutRequest: r, Options: &d.Options, failedObjectByMember: map[string]string{},
+		lease: d.Journal.NewLease(store.Rollout{
+			ID: r.id, Group: r.Spec.Name, Verb: r.verb, Target: r.target, User: caller.Actor(),
+			ExecutionHeader: caller.Execution, PipelineExecutionID: journal.PipelineID(caller.Execution),
+			TaskID: r.taskID,
+		}),
+		detail: journal.Detail{
+			ClaimedObjects: map[string]string{}, DeletedObjects: map[string]bool{},
+			Members: map[string]*journal.MemberDetail{},
+			Values:  r.Values, AutoRollback: r.Spec.AutoRollback, Caller: caller,
+		},
+	}
+	return &coordinator{execution: e, deployer: d, client: client, saver: &saver{execution: e, load: &d.load},
+		preflight: &preflight{execution: e, client: client, agentDeadline: d.Pool.AgentDeadline(r.Spec),
+			revisions: newRevisionFinder(e)}}
+}
+
+// run resumes an existing rollout, or starts a new one if existing is nil.
+func (c *coordinator) run(ctx context.Context, existing *journal.Record) (executionResult, error) {
+	if existing != nil {
+		return c.resume(ctx, existing)
+	}
+	return c.start(ctx)
+}
+
+// start runs a new rollout. It returns an error if the journal is unavailable, or if the rollout was suspended and can
+// be resumed.
+func (c *coordinator) start(ctx context.Context) (executionResult, error) {
+	history := &historyLookup{execution: c.execution}
+	if replan, err := history.loadHistory(ctx); err != nil || replan {
+		return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
+	}
+	c.preflight.previousAttempt = history.previousAttempt
+	members, notes, err := c.selectMembers(ctx, history)
+	if err != nil {
+		return executionResult{}, err
+	}
+	if len(members) == 0 {
+		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
+	}
+	for _, note := range notes {
+		c.reportProgressLine(note)
+	}
+	// Record the objects that the rollout changes (its claims) now, so that the journal lists them even if the rollout
+	// is rejected before its dry run.
+	for _, account := range members {
+		c.recordClaims(account.Name, c.memberDetail(account.Name))
+	}
+	m := c.newMachine(ctx, members)
+	if reason := c.Guard.StopReason(ctx, c.Spec.Name, nil, true); reason != "" {
+		m.Stop(reason)
+	}
+	return c.runToEnd(ctx, m)
+}
+
+// runToEnd runs the state machine, and then the automatic rollback if the rollout has stopped.
+func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	res, err := c.runStateMachine(ctx, m)
+	if err != nil {
+		return res, err
+	}
+	return c.rollBackIfStopped(ctx, res)
+}
+
+// selectMembers returns the members that take part in the rollout, and informational messages for the caller. It
+// returns no members if there is nothing to do.
+func (c *coordinator) selectMembers(ctx context.Context,
+	history *historyLookup) (members []rollout.Member, notes []string, err error) {
+	candidates := c.Members
+	if history.undoableChanges != nil {
+		if candidates, err = history.membersToUndo(ctx, c.client, c.preflight.agentDeadline); err != nil {
+			return nil, nil, err
+		}
+		note := fmt.Sprintf("only the %d of %d clusters that still have its pod template are rolled back",
+			len(candidates), len(c.Members))
+		if len(candidates) == 0 {
+			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
+				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
+		}
+		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", c.Spec.Name,
+			c.target, note))
+	}
+	active, idle, outOfScope := 0, 0, c.scopeViolations(ctx)
+	for _, name := range candidates {
+		p := c.Plans[name]
+		if !p.PlanningFailed() && len(p.Steps) == 0 {
+			idle++
+			continue
+		}
+		if !p.Disconnected || !c.Spec.SkipAbsent {
+			active++
+		}
+		account := rollout.Member{Name: name, Phase: rollout.Pending}
+		if err := outOfScope[name]; err != nil {
+			account.Phase, account.Problem = rollout.Failed, rollout.Problemf("%s", err)
+		}
+		members = append(members, account)
+	}
+	if active == 0 && (idle > 0 || len(candidates) == 0 && len(c.Members) > 0) {
+		return nil, notes, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.earlierStages.ExcludedMembers)) {
+		c.saver.excludedMembers = append(c.saver.excludedMembers, name)
+		members = append(members, rollout.Member{
+			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: c.earlierStages.ExcludedMembers[name]},
+		})
+	}
+	return members, notes, nil
+}
+
+// scopeViolations returns an error for each member whose namespace or kind restrictions do not allow its plan. It also
+// checks disconnected members.
+func (c *coordinator) scopeViolations(ctx context.Context) map[string]error {
+	rejected := map[string]error{}
+	for _, account := range c.Members {
+		if p := c.Plans[account]; !p.PlanningFailed() {
+			if err := c.Directory.ValidateScope(ctx, account, p.Plan); err != nil {
+				rejected[account] = err
+			}
+		}
+	}
+	return rejected
+}
+
+// resume continues a rollout from the journal, or returns its result if it has ended.
+func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionResult, error) {
+	if r.IsUnfinished() {
+		timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+		defer cancel()
+		err := c.lease.TakeOver(timeoutCtx, r.Row.Owner, string(rollout.Running))
+		if err != nil && !c.lease.IsLost() {
+			return executionResult{}, err
+		}
+		// Reload the record, because the previous owner may have updated it before the takeover.
+		if r, err = c.Journal.FindRecord(ctx, r.Row.ID); err != nil {
+			return executionResult{}, err
+		}
+		if r == nil || c.lease.IsLost() && r.IsUnfinished() {
+			return executionResult{}, journal.ErrTakenOver
+		}
+	}
+	outputs, err := c.Journal.DecryptOutputs(r.Row)
+	if err != nil {
+		return executionResult{}, err
+	}
+	if !r.IsUnfinished() {
+		c.detail.AutoRollback = r.Detail.AutoRollback
+		return c.rollBackIfStopped(ctx, executionResult{state: r.State, errorMessage: r.Summary.Error,
+			warnings: r.Summary.Warnings, outputs: outputs})
+	}
+	c.lease.Row, c.saver.excludedMembers, c.saver.inJournal = r.Row, r.Summary.ExcludedMembers, true
+	c.outputs, c.saver.outputsSaved = outputs, outputs != nil
+	c.diff.report = r.Summary.Diff
+	if c.onRecorded != nil {
+		c.onRecorded()
+	}
+	// Restart a stored rollout that has no members. Release 0.2.0 stored a rollout in that form before its dry run.
+	if len(r.State.Members) == 0 {
+		return c.start(ctx)
+	}
+	claims, deleted, members := c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members
+	maps.Copy(claims, r.Detail.ClaimedObjects)
+	maps.Copy(deleted, r.Detail.DeletedObjects)
+	maps.Copy(members, r.Detail.Members)
+	c.detail = r.Detail
+	c.detail.ClaimedObjects, c.detail.DeletedObjects, c.detail.Members = claims, deleted, members
+	if c.plannedWave == 0 {
+		c.Log.Warn("resuming a rollout that was interrupted", "group", c.Spec.Name, "rollout", c.id,
+			"change", r.Row.Verb+" "+r.Row.Target, "wavesStarted", r.State.StartedWaveCount)
+	}
+	return c.runToEnd(ctx, rollout.Resume(time.Now(), c.machineConfig(), r.State))
+}
+
+func (c *coordinator) machineConfig() rollout.Config {
+	cfg := rollout.Config{
+		MaxFailures:   max(0, c.Spec.MaximumFailures-c.earlierStages.FailedMemberCount),
+		MaxConcurrent: member.MaxConcurrent, HealthTimeout: c.Spec.Settle,
+		LastWaveHealthTimeout: max(c.Spec.Settle, c.Spec.LastWaveSettle), ReplanEachWave: c.ReplanEachWave,
+		PlannedWave: c.plannedWave, AutoRollback: c.rollsBackAutomatically(),
+	}
+	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
+		cfg.LastWaveHealthTimeout = 0
+	}
+	return cfg
+}

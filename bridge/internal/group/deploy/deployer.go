@@ -1,0 +1,71 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/internal/container"
+)
+
+// Options configures a Deployer.
+type Options struct {
+	Directory    *registry.Directory
+	Guard        *registry.Guard
+	Pool         *member.Pool
+	Journal      *journal.Journal
+	DesiredState *desired.State
+	Supervisor   *supervise.Supervisor
+	Restorer     *restore.Restorer
+	Checker      *healthcheck.Checker
+	HealthPolicy readiness.PolicyFunc
+	Log          *slog.Logger
+}
+
+// Deployer runs the rollouts of all groups.
+type Deployer struct {
+	Options
+
+	load         load
+	soakFailures prometheus.Counter
+}
+
+// New returns a Deployer.
+func New(opts Options, metrics prometheus.Registerer) *Deployer {
+	d := &Deployer{Options: opts, load: load{burst: container.BurstTracker{MinTasks: minBurstRollouts}}}
+	d.soakFailures = prometheus.NewCounter(prometheus.CounterOpts{
+		Namespace: "fairlead",
+		Subsystem: "bridge",
+		Name:      "group_soak_failures_total",
+		Help:      "Group members that became unhealthy or lost their change during a soak.",
+	})
+	metrics.MustRegister(d.soakFailures)
+	return d
+}
+
+// authorizeRollout checks the caller before a rollout has any effect, including on other rollouts. A rollout that has
+// started must be able to stop and roll back, so it only waits for unknown roles here. Each Apply checks its member.
+func (d *Deployer) authorizeRollout(ctx context.Context, members []string, existing *journal.Record) error {
+	if existing == nil {
+		return d.Directory.Authorize(ctx, registry.ActionWrite, members...)
+	}
+	if !existing.IsUnfinished() {
+		return nil
+	}
+	for _, m := range existing.State.Members {
+		if err := d.Directory.Authorize(ctx, registry.ActionWrite, m.Name); errors.Is(err, registry.ErrRolesUnknown) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,18 @@
+// Package deploy runs rollouts. It connects the state machine of package rollout to the members and the journal.
+//
+// A Deployer builds a request from a Clouddriver operation, a single command or a sync. A coordinator selects the
+// members or resumes a stored rollout, and an actionDriver passes each action of the machine to one type: preflight,
+// saver, applier or check.Checker.
+//
+// In addition to the invariants of package rollout, these hold:
+//   - Except in an undo, a wave with a selector is left out only if its members have nothing to change or no wave
+//     follows.
+//   - Of two rollouts that change the same object in the same member, the older one stops before the newer one starts.
+//   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
+//     ledger has the result of a step that is sent again. If it does not, the step is repeated only if it is idempotent
+//     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.
+//   - A member that fails or is skipped in one stage is excluded from the later stages of the same pipeline execution.
+//   - A stage does not start after the rollback of an earlier stage of its pipeline.
+//   - A diff never fails a rollout. The journal and the task log have only the values that viewers may see.
+//   - An Apply waits for capacity before it checks the rollout's lease.
+package deploy

@@ -1,0 +1,263 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/check"
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+)
+
+// This file runs the state machine and dispatches its actions.
+
+const (
+	// deadlineMargin is how long before its caller's deadline a rollout stops, so that the caller gets the result.
+	deadlineMargin = 5 * time.Second
+	// applyQueueTimeout is how long an Apply waits for capacity before it returns to the state machine, which may have
+	// to verify the earlier waves again.
+	applyQueueTimeout = 5 * time.Second
+)
+
+// actionDriver runs the actions of a rollout.Machine. Only the goroutine of runStateMachine accesses the machine.
+// Actions run in separate goroutines and send their results back as events.
+type actionDriver struct {
+	*coordinator
+
+	machine *rollout.Machine
+	// workCtx is the context of running actions. It outlives the caller's context, because canceling a change in flight
+	// would make its result unknown.
+	workCtx context.Context
+	events  chan func()
+	// applyWaitCtx ends the waits of all Apply actions for capacity when the rollout stops or is suspended.
+	applyWaitCtx     context.Context
+	cancelApplyWaits context.CancelFunc
+	actionGoroutines sync.WaitGroup
+	// writesInFlight counts the running applies and saves.
+	writesInFlight int
+	suspended      bool
+
+	progress            job.Progress
+	lastProgressWave    int
+	lastSoakWave        int
+	lastProgressCheckAt time.Time
+}
+
+// runStateMachine runs m until the rollout ends or needs new plans. An error means that the rollout was suspended and
+// can be resumed.
+func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (executionResult, error) {
+	ctx = operations.WithDescriptionCache(ctx)
+	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	d := &actionDriver{coordinator: c, machine: m, workCtx: workCtx, events: make(chan func(), member.MaxConcurrent)}
+	d.applyWaitCtx, d.cancelApplyWaits = context.WithCancel(workCtx)
+	d.progress = job.Progress{Group: c.Spec.Name, Send: c.onProgress}
+	c.deployer.load.addRollouts(1)
+	defer c.deployer.load.addRollouts(-1)
+	defer d.actionGoroutines.Wait()
+	defer cancel()
+	ticker := time.NewTicker(rollout.TickInterval)
+	defer ticker.Stop()
+	for {
+		deadline, hasDeadline := ctx.Deadline()
+		switch {
+		case c.lease.IsLost():
+			d.suspend()
+			return executionResult{}, journal.ErrTakenOver
+		case errors.Is(ctx.Err(), context.Canceled) && c.resumable:
+			d.suspend()
+			return executionResult{}, ctx.Err()
+		case errors.Is(ctx.Err(), context.Canceled):
+			m.Stop("the command was canceled")
+		case hasDeadline && time.Until(deadline) < deadlineMargin:
+			m.Stop("the command timed out")
+		}
+		m.SetMaxConcurrent(c.deployer.load.maxMembersPerRollout())
+		for _, action := range m.Next(time.Now()) {
+			switch a := action.(type) {
+			case rollout.Finish:
+				return c.finish(ctx, a.State), nil
+			case rollout.Replan:
+				return executionResult{replanRequest: &a}, nil
+			default:
+				d.startAction(ctx, action)
+			}
+		}
+		d.reportProgress()
+		select {
+		case event := <-d.events:
+			event()
+			for range len(d.events) {
+				(<-d.events)()
+			}
+		case <-ticker.C:
+		}
+	}
+}
+
+func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
+	m := d.machine
+	switch a := action.(type) {
+	case rollout.DryRun:
+		d.goMemberAction(func() {
+			r := d.preflight.dryRun(ctx, a.Member)
+			d.sendEvent(func() { m.RecordDryRunResult(a.Member, r) })
+		})
+	case rollout.Apply:
+		d.writesInFlight++
+		d.goMemberAction(func() {
+			workCtx, cancel := d.workCtx, func() {}
+			if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+				workCtx, cancel = context.WithDeadline(workCtx, deadline)
+			}
+			defer cancel()
+			r := d.apply(workCtx, a)
+			d.sendEvent(func() {
+				d.writesInFlight--
+				m.RecordApplyResult(a.Member, r)
+			})
+		})
+	case rollout.HealthCheck:
+		d.actionGoroutines.Go(func() {
+			checker := d.newChecker(a.Member)
+			r := checker.WaitUntilHealthy(d.workCtx, a, func(problem rollout.Problem) {
+				d.sendEvent(func() { m.RecordHealthProgress(a.Member, problem) })
+			})
+			d.setMemberDetail(a.Member, checker.Detail)
+			d.sendEvent(func() { m.RecordHealthResult(time.Now(), a.Member, r) })
+		})
+	case rollout.SoakCheck:
+		d.actionGoroutines.Go(func() {
+			checker := d.newChecker(a.Member)
+			r := checker.Soak(d.workCtx, a)
+			d.setMemberDetail(a.Member, checker.Detail)
+			d.sendEvent(func() { m.RecordSoakResult(time.Now(), a.Member, r) })
+		})
+	case rollout.Save:
+		if a.State.Stopping {
+			d.cancelApplyWaits()
+		}
+		d.publishDiff(a.State)
+		d.writesInFlight++
+		d.actionGoroutines.Go(func() {
+			signals, err := d.saver.save(d.workCtx, a)
+			d.sendEvent(func() {
+				d.writesInFlight--
+				if d.saveFailed = err != nil; d.saveFailed {
+					m.RecordSaveFailure(time.Now(), err.Error())
+				} else {
+					m.RecordSaveSuccess(signals)
+				}
+			})
+		})
+	}
+}
+
+// apply runs an Apply when its member has capacity. The action is admitted as a whole, before it asks whether it may
+// change the member. Otherwise, the rollout could be aborted or lose its lease while the change waits for capacity.
+func (d *actionDriver) apply(ctx context.Context, a rollout.Apply) rollout.Result {
+	waitCtx, cancel := context.WithTimeout(d.applyWaitCtx, applyQueueTimeout)
+	defer cancel()
+	client, release, err := d.client.AdmitApply(waitCtx, a.Member)
+	if err != nil {
+		return rollout.Result{Code: rollout.Deferred}
+	}
+	defer release()
+	// The reads before and after a change repeat the read of the dry run, which the history already has.
+	return applier{execution: d.execution, client: client.WithRepeatedReads()}.applyToMember(ctx, a, d.mayChange)
+}
+
+func (d *actionDriver) newChecker(account string) *check.Checker {
+	return &check.Checker{Client: d.client, MemberName: account, Policy: d.HealthPolicy, Plan: d.Plans[account],
+		Detail: d.memberDetail(account), IsNewRevision: d.isNewRevision, OnEarlyFailure: d.Checker.CountRolloutFailure,
+		OnSoakFailure: d.deployer.soakFailures.Inc}
+}
+
+// goMemberAction starts a dry run or an apply, and counts it toward the load of the bridge while it runs.
+func (d *actionDriver) goMemberAction(action func()) {
+	d.deployer.load.activeMembers.Add(1)
+	d.actionGoroutines.Go(func() {
+		defer d.deployer.load.activeMembers.Add(-1)
+		action()
+	})
+}
+
+// mayChange calls Machine.MayChange on behalf of an action's goroutine.
+func (d *actionDriver) mayChange() bool {
+	reply := make(chan bool, 1)
+	d.sendEvent(func() { reply <- !d.suspended && d.machine.MayChange(time.Now()) })
+	select {
+	case allowed := <-reply:
+		return allowed
+	case <-d.workCtx.Done():
+		return false
+	}
+}
+
+func (d *actionDriver) sendEvent(event func()) {
+	select {
+	case d.events <- event:
+	case <-d.workCtx.Done():
+	}
+}
+
+// suspend prepares the rollout to be resumed by another owner. It waits for the running Apply and Save actions, and
+// saves their results in the journal.
+func (d *actionDriver) suspend() {
+	d.suspended = true
+	d.cancelApplyWaits()
+	timeout := time.NewTimer(journal.SuspendTimeout)
+	defer timeout.Stop()
+	for d.writesInFlight > 0 {
+		select {
+		case event := <-d.events:
+			event()
+		case <-timeout.C:
+			return
+		}
+	}
+	if state := d.machine.State(); d.saver.inJournal && !d.lease.IsLost() && state.WaveCount() > 0 {
+		if _, err := d.saver.save(d.workCtx, rollout.Save{State: state, StateChanged: true}); err != nil &&
+			!d.lease.IsLost() {
+			d.Log.Warn("failed to record a suspended rollout", "group", d.Spec.Name, "rollout", d.id,
+				"error", err.Error())
+		}
+	}
+}
+
+func (d *actionDriver) reportProgress() {
+	if d.onProgress == nil {
+		return
+	}
+	if d.progress.LastLine == rollout.PausedReason && d.machine.Reason() == "" {
+		d.progress.LastLine = ""
+		d.onProgress("group " + d.Spec.Name + ": resumed: Orca is polling the task again")
+	}
+	// Report the start of a wave and the start of its soak immediately.
+	wave, soaking := d.machine.CurrentWave()
+	// Otherwise, build the line at most once per tick. That copies the state of every member.
+	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) &&
+		(!d.progress.IsDue() || time.Since(d.lastProgressCheckAt) < rollout.TickInterval) {
+		return
+	}
+	d.lastProgressCheckAt = time.Now()
+	state := d.machine.State()
+	if state.Outcome != rollout.Running {
+		return
+	}
+	if soaking && wave != d.lastSoakWave && state.Reason == rollout.PausedReason {
+		soak := state // A soak continues during a pause, and may end before the pause does.
+		soak.Reason = ""
+		d.onProgress("group " + d.Spec.Name + ": " + soak.Progress())
+	}
+	if soaking {
+		d.lastSoakWave = wave
+	}
+	if d.progress.Report(state.Progress()) {
+		d.lastProgressWave = state.StartedWaveCount
+	}
+}

@@ -1,0 +1,46 @@
+package deploy
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/internal/container"
+)
+
+const (
+	// busyMemberCount is the number of dry runs and applies above which rollouts divide maxActiveMembers between them.
+	// Each rollout keeps at least minConcurrentMembers.
+	busyMemberCount, maxActiveMembers, minConcurrentMembers = 256, 512, 4
+	// minBurstRollouts is the number of rollouts from which the bridge uses its spare memory to save CPU time.
+	minBurstRollouts = 20
+	// progressSaveDelayPerRollout and maxProgressSaveDelay determine rollout.Signals.ProgressSaveDelay.
+	progressSaveDelayPerRollout, maxProgressSaveDelay = 100 * time.Millisecond, 10 * time.Second
+)
+
+// load counts the work of all rollouts of a bridge, so that each one slows down while there are many.
+type load struct {
+	// activeMembers counts the dry runs and applies of all rollouts, including those that wait for admission.
+	runningRollouts, activeMembers atomic.Int64
+	// burst makes the bridge collect garbage less often while there are many rollouts.
+	burst container.BurstTracker
+}
+
+func (l *load) addRollouts(n int) {
+	l.runningRollouts.Add(int64(n))
+	l.burst.Add(n)
+}
+
+// maxMembersPerRollout returns the number of members in which a rollout may run a dry run or an apply. The number is
+// lower on a busy bridge, where further actions would only use memory and delay health checks in the same queue.
+func (l *load) maxMembersPerRollout() int {
+	if l.activeMembers.Load() < busyMemberCount {
+		return member.MaxConcurrent
+	}
+	return min(max(maxActiveMembers/int(max(l.runningRollouts.Load(), 1)), minConcurrentMembers), member.MaxConcurrent)
+}
+
+// progressSaveDelay grows with the number of rollouts, so that together they save their progress at a constant rate.
+func (l *load) progressSaveDelay() time.Duration {
+	return min(time.Duration(l.runningRollouts.Load()-1)*progressSaveDelayPerRollout, maxProgressSaveDelay)
+}

@@ -1,0 +1,280 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// preflight runs the DryRun actions of a rollout.
+type preflight struct {
+	*execution
+
+	client    member.Client
+	revisions *revisionFinder
+	// agentDeadline is when the dry run stops waiting for disconnected agents.
+	agentDeadline time.Time
+	// previousAttempt is the earlier rollout that this rollout retries, or nil.
+	previousAttempt *journal.Record
+}
+
+// dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
+// objects and the member's diff.
+func (pf *preflight) dryRun(ctx context.Context, account string) rollout.Result {
+	detail := pf.memberDetail(account)
+	changes := &memberDiff{client: pf.client, member: account, objects: map[string]*objectDiff{}}
+	result := pf.dryRunPlan(ctx, account, detail, changes)
+	if result.Code == rollout.Success {
+		pf.revisions.recordNewRevisions(account, changes)
+	}
+	pf.recordClaims(account, detail)
+	if result.Code == rollout.Success {
+		result = pf.newStateRecorder(pf.client, account, false).CheckPreviousState(ctx, detail)
+	}
+	pf.diff.collect(func(c *diff.Collector) { changes.addTo(c, result, detail) })
+	return result
+}
+
+func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *journal.MemberDetail,
+	changes *memberDiff) rollout.Result {
+	p := pf.Plans[account]
+	if p.PlanningFailed() {
+		return pf.skipIfDisconnected(rollout.Result{Problem: p.Problem}, p.Disconnected)
+	}
+	detail.PlanDigest = p.Digest
+	for i, step := range p.Steps {
+		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
+			if r, ok := pf.recordBaseline(ctx, account, step, detail, changes); !ok || detail.AppliedByEarlierAttempt {
+				return r
+			}
+		}
+		a := pf.dryRunStep(ctx, account, step)
+		if !a.OK() {
+			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
+		}
+		if !a.OK() {
+			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)),
+				a.IsDisconnected())
+		}
+		pf.recordDeletions(step, a.Outcome.GetEffects())
+		var expected plan.Object
+		if step.Manifest != nil {
+			expected, _ = a.DecodeObject() // A dry run whose failure was ignored has no output.
+		}
+		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && expected != nil {
+			t.Ref, t.ExpectedFingerprint = expected.Ref(), new(a.Decoder.Fingerprint(expected))
+			detail.Objects[step.Ref.Key()] = t
+		}
+		changes.addStep(ctx, step, expected, a)
+	}
+	return rollout.Result{Code: rollout.Success}
+}
+
+// skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
+func (pf *preflight) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
+	switch {
+	case disconnected && pf.Spec.SkipAbsent:
+		r.Code = rollout.Skip
+	case disconnected:
+		pf.anyMemberDisconnected.Store(true)
+	}
+	return r
+}
+
+// needsBaseline reports whether the rollout needs the baseline of a step's object, which is its fingerprint before the
+// change. A baseline costs two reads for each member, so it is recorded only for the steps that use it.
+func needsBaseline(step plan.Step) bool {
+	if step.IsTrafficPatch || step.Op.GetDelete() != nil && !step.IsRecreate {
+		return false
+	}
+	isDefinition := step.Manifest != nil && step.Ref.HasKind("customResourceDefinition")
+	return step.Ref.IsController() || step.IsRecreate || step.Manifest.IsVersioned() || isDefinition ||
+		step.Manifest == nil && !step.IsIdempotent()
+}
+
+func (pf *preflight) recordBaseline(ctx context.Context, account string, step plan.Step,
+	detail *journal.MemberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
+	// Keep the read out of the history, which has the dry run of the same object.
+	live, a := pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
+	if !a.OK() {
+		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)),
+			a.IsDisconnected()), false
+	}
+	changes.setLive(step.Ref, live)
+	if hasVersionCollision(step, live) {
+		return pf.stepFailure(account, step, versionCollisionProblem(step)), false
+	}
+	fingerprint := a.Decoder.Fingerprint(live)
+	t, inherited, err := pf.inheritFromPreviousAttempt(account, step, fingerprint)
+	if err != nil {
+		return pf.stepFailure(account, step, rollout.Problemf("%s", err)), false
+	}
+	if detail.AppliedByEarlierAttempt = inherited; !inherited {
+		t = journal.TrackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
+		if live != nil {
+			t.Ref = live.Ref()
+		}
+	}
+	detail.Objects[step.Ref.Key()] = t
+	return rollout.Result{Code: rollout.Success}, true
+}
+
+// inheritFromPreviousAttempt checks whether the rollout that is being retried has already applied step to the member.
+// If so, and if the object has not changed since, it returns that rollout's record of the object. It returns an error
+// if it cannot determine whether the step was applied.
+func (pf *preflight) inheritFromPreviousAttempt(account string, step plan.Step,
+	live plan.Fingerprint) (_ journal.TrackedObject, found bool, err error) {
+	if pf.previousAttempt == nil {
+		return journal.TrackedObject{}, false, nil
+	}
+	i := slices.IndexFunc(pf.previousAttempt.State.Members, func(m rollout.Member) bool { return m.Name == account })
+	detail := pf.previousAttempt.Detail.Members[account]
+	t, tracked := detail.FindObject(step.Ref.Key())
+	// Treat detail.AppliedByEarlierAttempt as changed too. It means that an even earlier attempt changed the member,
+	// and the previous attempt may have stopped before it reached that member.
+	if i < 0 || !tracked || !pf.previousAttempt.State.Members[i].Changed && !detail.AppliedByEarlierAttempt {
+		return journal.TrackedObject{}, false, nil
+	}
+	restart := step.Op.GetRolloutRestart() != nil
+	switch {
+	case restart && pf.previousAttempt.State.Members[i].Phase == rollout.Failed:
+		// Restart again, because a second restart may make the member healthy.
+		return journal.TrackedObject{}, false, nil
+	case t.FingerprintAfter != nil:
+		return t, t.FingerprintAfter.FullHash == live.FullHash, nil
+	case t.FingerprintBefore != nil && t.FingerprintBefore.FullHash == live.FullHash:
+		return journal.TrackedObject{}, false, nil
+	case restart:
+		t.FingerprintAfter = &live
+		return t, true, nil
+	}
+	return journal.TrackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
+		"member accounts directly", pf.previousAttempt.Row.ID, step.Ref)
+}
+
+// hasVersionCollision reports whether a step would overwrite an existing version with different content.
+func hasVersionCollision(step plan.Step, live plan.Object) bool {
+	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
+}
+
+func versionCollisionProblem(step plan.Step) rollout.Problem {
+	return rollout.Problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
+}
+
+func (pf *preflight) dryRunStep(ctx context.Context, account string, step plan.Step) member.Result {
+	a := pf.dryRunOp(ctx, account, step.Op)
+	switch {
+	case step.Op.GetReplace() != nil && a.FailedWith("NotFound"):
+		return pf.dryRunOp(ctx, account, plan.AsCreate(step.Op))
+	case step.IsRecreate && step.Manifest != nil && !a.OK() && !a.IsDisconnected():
+		// Retry the dry run as a create. The dry run of the delete removed nothing, so the apply was validated as an
+		// update, which fails for immutable fields. AlreadyExists counts as a success, because the API server checks
+		// the name only after validation and admission.
+		if a = pf.dryRunOp(ctx, account, plan.AsCreate(step.Op)); a.FailedWith("AlreadyExists") {
+			return member.Inconclusive(account)
+		}
+	}
+	return a
+}
+
+func (pf *preflight) dryRunOp(ctx context.Context, account string, op *linkv1.Operation) member.Result {
+	return member.RetryWhileDisconnected(ctx, pf.agentDeadline, func() member.Result {
+		ctx, cancel := context.WithTimeout(ctx, member.StepTimeout)
+		defer cancel()
+		return pf.client.Read(ctx, account, plan.AsDryRun(op))
+	})
+}
+
+// ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
+// change.
+func (pf *preflight) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *journal.MemberDetail,
+	a member.Result) member.Result {
+	step, message := p.Steps[i], a.ErrorMessage(nil)
+	if a.Outcome.GetState() != linkv1.Outcome_STATE_DONE {
+		return a
+	}
+	// Ignore two failures: the API server rejects every dry run that reaches an admission webhook with side effects,
+	// and the pod of a traffic patch may have terminated.
+	if strings.Contains(message, "does not support dry run") || step.IsTrafficPatch && a.IsNotFound() {
+		return member.Inconclusive(a.Member)
+	}
+	if definition, found := p.FindCRDStep(i); found {
+		t := detail.Objects[definition.Ref.Key()]
+		if t.FingerprintBefore == nil || t.ExpectedFingerprint == nil ||
+			t.FingerprintBefore.FullHash != t.ExpectedFingerprint.FullHash {
+			// The failure is not meaningful, because the plan first creates or updates the object's CRD.
+			return member.Inconclusive(a.Member)
+		}
+	}
+	dependency, found := p.MissingDependency(i, message)
+	switch {
+	case !found:
+		return a
+	case dependency.Ref.HasKind("namespace") && step.Manifest != nil:
+		return pf.validateInDefaultNamespace(ctx, a.Member, step)
+	}
+	return member.Inconclusive(a.Member)
+}
+
+// validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
+// namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
+func (pf *preflight) validateInDefaultNamespace(ctx context.Context, account string, step plan.Step) member.Result {
+	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.NestedObject("metadata"))
+	if metadata == nil {
+		return member.Inconclusive(account)
+	}
+	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
+	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
+	if err != nil {
+		return member.Result{Member: account, Err: err}
+	}
+	op.GetCreate().Namespace = ""
+	a := pf.dryRunOp(ctx, account, op)
+	if (a.FailedWith("Invalid") || a.FailedWith("BadRequest")) && !strings.Contains(a.ErrorMessage(nil), "denied") {
+		return a
+	}
+	return member.Inconclusive(account)
+}
+
+// recordDeletions records the objects that a step deletes in the rollout's DeletedObjects and ClaimedObjects. It takes
+// the names from effects, the objects that the dry run reported as deleted. A delete by label selector names no objects
+// itself.
+func (pf *preflight) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
+	if step.Op.GetDelete() == nil || step.IsRecreate {
+		return
+	}
+	pf.mu.Lock()
+	defer pf.mu.Unlock()
+	refs := []plan.Ref{step.Ref}
+	for _, effect := range effects {
+		refs = append(refs, plan.Ref{Kind: step.Ref.Kind, Namespace: effect.GetNamespace(), Name: effect.GetName()})
+	}
+	for _, ref := range refs {
+		if ref.Name != "" {
+			pf.detail.DeletedObjects[ref.Key()] = true
+			plan.AddClaim(pf.detail.ClaimedObjects, ref.Key(), "")
+		}
+	}
+}
+
+// dryRunAll dry-runs the plan of every member, without starting a rollout.
+func (pf *preflight) dryRunAll(ctx context.Context) []rollout.Member {
+	members := make([]rollout.Member, len(pf.Members))
+	member.ForEach(pf.Members, func(i int, name string) {
+		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
+		if r := pf.dryRun(ctx, name); r.Code != rollout.Success {
+			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
+		}
+	})
+	return members
+}

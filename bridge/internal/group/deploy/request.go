@@ -1,0 +1,38 @@
+package deploy
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+)
+
+// rolloutRequest describes a rollout to run. It is built from a Clouddriver operation, a single command or a sync.
+type rolloutRequest struct {
+	*planset.Set
+
+	id           string
+	verb, target string
+	taskID       string
+	requestedAt  time.Time
+	// commandID identifies the request's command. For a single command it is a hash, so that only the same command can
+	// resume the rollout.
+	commandID []byte
+
+	// plannedWave is the value for rollout.Config.PlannedWave.
+	plannedWave int
+	// earlierStages summarizes the rollouts of the earlier stages in the same pipeline execution.
+	earlierStages journal.PipelineState
+
+	// resumable is true if the caller resumes the rollout after a broken connection.
+	resumable bool
+	// skipLastWaveHealthCheck is true if the caller checks the health of the last wave itself.
+	skipLastWaveHealthCheck bool
+	// isSync is true if the plans come from the desired state. A sync stops if it conflicts with another rollout.
+	isSync bool
+
+	// onRecorded is called once the rollout is in the journal, and onProgress is called with progress lines for the
+	// caller. Both may be nil.
+	onRecorded func()
+	onProgress func(line string)
+}

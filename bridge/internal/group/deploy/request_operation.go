@@ -1,0 +1,199 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/truncate"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file rolls out whole Clouddriver operations, using the plans that the plugin sends.
+
+// Rollout runs an operation from the plugin. It returns an error only for a temporary failure, which the plugin
+// retries. A permanent failure is sent as the result.
+func (d *Deployer) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
+	send func(*clouddriverv1.RolloutResponse)) error {
+	fail := func(format string, args ...any) error {
+		message := "group " + m.GetAccount() + ": " + fmt.Sprintf(format, args...)
+		send(resultFrame(&clouddriverv1.RolloutResponse_Result{Error: message}))
+		return nil
+	}
+	req := rolloutRequest{
+		id: m.GetId(), verb: journal.VerbOf(m.GetOperation()), taskID: m.GetTask(), commandID: []byte(m.GetId()),
+		requestedAt: time.Now().Add(-time.Duration(m.GetAgeMs()) * time.Millisecond),
+		plannedWave: int(m.GetPlannedWave()), resumable: true,
+		onRecorded: func() { send(&clouddriverv1.RolloutResponse{Recorded: true}) },
+		onProgress: func(line string) { send(&clouddriverv1.RolloutResponse{Log: line}) },
+	}
+	if !d.Directory.IsComplete() {
+		// Make the plugin retry until the accounts are loaded. The bridge loads groups before accounts, so a missing
+		// group is certainly deleted only after that point.
+		return errors.New("the bridge has not loaded all groups and accounts yet")
+	}
+	spec, members, err := d.Directory.Resolve(m.GetAccount())
+	if err != nil {
+		return err
+	}
+	existing, err := d.Journal.FindRecord(ctx, req.id)
+	switch req.Set = planset.New(spec, nil); {
+	case err != nil:
+		return err
+	case spec == nil:
+		return fail(`the group no longer exists or is hidden; see "fairlead group list"`)
+	case existing == nil && m.GetRecorded():
+		return fail("the operation was interrupted: %s", journal.ErrNotRecorded)
+	}
+	if err := d.authorizeRollout(ctx, members, existing); errors.Is(err, registry.ErrRolesUnknown) {
+		return err
+	} else if err != nil {
+		return fail("%s; nothing was changed", err)
+	}
+	// An undo excludes no members, because it must also roll back the members that failed.
+	if req.verb != journal.UndoVerb {
+		if req.earlierStages, err = d.Journal.LoadPipelineState(ctx, spec.Name, req.id); err != nil {
+			return err
+		}
+	}
+	if err := req.setPlans(ctx, m, members, existing); err != nil {
+		return fail("%s; nothing was changed", err)
+	}
+	if err := req.Substitute(ctx, d.Directory, existing); err != nil {
+		return fail("%s; nothing was changed", err)
+	}
+	unplanned := slices.DeleteFunc(slices.Clone(req.Members), func(name string) bool {
+		_, planned := req.Plans[name]
+		return planned
+	})
+	res := executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: unplanned}}
+	if spec.Substitute && req.verb == journal.DeployVerb && req.NewMemberPlan == nil {
+		res.replanRequest.Members = append(unplanned, spec.Name) // The group's name stands for a new member.
+	}
+	if existing != nil || len(unplanned) == 0 {
+		if res, err = d.newCoordinator(ctx, req).run(ctx, existing); err != nil {
+			return err
+		}
+	}
+	res.warnings = slices.Concat(req.SubstitutionWarnings(), req.AnnotationWarnings(), res.warnings)
+	req.respond(res, send)
+	return nil
+}
+
+// setPlans parses the commands and plans in the plugin's request, and stores a plan for each member.
+func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest, members []string,
+	existing *journal.Record) error {
+	commands := make([]*linkv1.Operation, len(m.GetCommands()))
+	for i, command := range m.GetCommands() {
+		op, mutation, err := kubectl.Parse(command.GetArguments(), command.GetStdin())
+		switch {
+		case err != nil && r.verb == journal.DeployVerb && slices.Contains(command.GetArguments(), "delete"):
+			// Ignore the parse error, as Clouddriver does. Clouddriver deletes an object before it recreates the
+			// object, and that delete command is invalid if the stage has a label selector.
+		case err != nil:
+			return err
+		case !mutation:
+			return errors.New("invalid rollout plan: it contains a read-only command")
+		}
+		commands[i] = op
+	}
+	if existing == nil { // A resumed rollout may already have changed members.
+		if err := annotations.ValidateOperations(commands...); err != nil {
+			return err
+		}
+	}
+	r.Members = journal.WithoutExcluded(members, r.earlierStages.ExcludedMembers)
+	parsed := map[string]*plan.Plan{}
+	for _, p := range m.GetPlans() {
+		if p.GetError() != "" {
+			// The error needs no redaction. Planning only reads, so its errors do not quote manifests.
+			r.Plans[p.GetMember()] = planset.MemberPlan{
+				Problem:      rollout.Problemf("%s", truncate.Text(p.GetError(), member.MaxReasonLength)),
+				Disconnected: p.GetDisconnected(),
+			}
+			continue
+		}
+		key := fmt.Sprint(p.GetCommands())
+		if parsed[key] == nil {
+			selected, err := selectCommands(commands, p.GetCommands())
+			if err == nil {
+				parsed[key], err = plan.New(selected, r.id, member.CallerOf(ctx))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		switch p.GetMember() {
+		case "":
+			r.SetSharedPlan(parsed[key], existing)
+		case r.Spec.Name:
+			r.NewMemberPlan = parsed[key]
+		default:
+			r.Plans[p.GetMember()], r.ReplanEachWave = planset.MemberPlan{Plan: parsed[key]}, true
+		}
+	}
+	r.setTarget(ctx)
+	r.skipMissingDisableTargets()
+	return nil
+}
+
+func selectCommands(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Operation, err error) {
+	for _, i := range indexes {
+		if int(i) >= len(commands) {
+			return nil, fmt.Errorf("invalid rollout plan: command %d is out of range (the request has %d commands)", i, len(commands))
+		}
+		picked = append(picked, commands[i])
+	}
+	return picked, nil
+}
+
+// setTarget sets r.target, the rollout's display name for the changed objects, from the first plan that has steps. The
+// target stays empty if there is no such plan.
+func (r *rolloutRequest) setTarget(ctx context.Context) {
+	i := slices.IndexFunc(r.Members, func(name string) bool {
+		return !r.Plans[name].PlanningFailed() && len(r.Plans[name].Steps) > 0
+	})
+	if i >= 0 {
+		r.target = describePlan(ctx, r.Plans[r.Members[i]].Plan)
+	}
+}
+
+// skipMissingDisableTargets gives an empty plan to each member that lacks the object to disable, provided that another
+// member has the object. Orca creates a Disable stage for every old ReplicaSet in any member. A pipeline for that
+// member alone would have no such stage, so the missing object is not a failure.
+func (r *rolloutRequest) skipMissingDisableTargets() {
+	if r.verb != journal.DisableVerb || r.target == "" {
+		return
+	}
+	for name, p := range r.Plans {
+		if strings.HasPrefix(p.Problem.Reason, "Could not find kubernetes manifest") {
+			r.Plans[name] = planset.MemberPlan{Plan: &plan.Plan{}}
+		}
+	}
+}
+
+// describePlan names the first workload of a plan, or else its first object, and counts the other objects.
+func describePlan(ctx context.Context, p *plan.Plan) string {
+	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s plan.Step) bool {
+		return s.IsTrafficPatch || s.IsRecreate && s.Manifest == nil
+	})
+	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
+	_, _, target := operations.VerbAndTarget(ctx, steps[main].Op)
+	if len(steps) > 1 {
+		target += fmt.Sprintf(" and %d more", len(steps)-1)
+	}
+	return target
+}

@@ -1,0 +1,43 @@
+package deploy
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+)
+
+// SyncRequest describes a rollout whose plans come from the desired state.
+type SyncRequest struct {
+	*planset.Set
+
+	ID          string
+	RequestedAt time.Time
+	DryRun      bool
+	// OnRecorded is called once the rollout is in the journal.
+	OnRecorded func()
+}
+
+// SyncOutcome is the result of a SyncRequest.
+type SyncOutcome struct {
+	Members      []rollout.Member
+	ErrorMessage string
+	// FailedObjectByMember maps each failed member to the key of the object whose step failed.
+	FailedObjectByMember map[string]string
+}
+
+// RunSync rolls out the plans of a sync, or only dry-runs them.
+func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, error) {
+	req := rolloutRequest{Set: s.Set, id: s.ID, verb: journal.SyncVerb, requestedAt: s.RequestedAt, isSync: true,
+		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded}
+	req.setTarget(ctx)
+	c := d.newCoordinator(ctx, req)
+	if s.DryRun {
+		return SyncOutcome{Members: c.preflight.dryRunAll(ctx), FailedObjectByMember: c.failedObjectByMember}, nil
+	}
+	res, err := c.start(ctx)
+	return SyncOutcome{Members: res.state.Members, ErrorMessage: res.errorMessage,
+		FailedObjectByMember: c.failedObjectByMember}, err
+}

@@ -1,0 +1,240 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file runs the Save action. The action writes the rollout's state to the journal, and then checks whether the
+// rollout must stop or wait.
+
+// saver runs the Save actions of a rollout. Its fields need no lock, because only one Save runs at a time.
+type saver struct {
+	*execution
+
+	load                    *load
+	excludedMembers         []string
+	inJournal, outputsSaved bool
+	// olderRolloutsStopped is true once no older rollout of the same objects can still change members.
+	olderRolloutsStopped bool
+}
+
+// save writes the rollout's state to the journal. It returns the rollout.Signals, which indicate whether the rollout
+// must stop or wait.
+func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signals, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	start := time.Now()
+	releaseSlot, err := s.lease.AcquireConnection(ctx, a.StateChanged)
+	if err != nil {
+		return signals, err
+	}
+	defer releaseSlot()
+	signals.ProgressSaveDelay = s.load.progressSaveDelay()
+	if err := s.prepareRollback(ctx, a.State); err != nil {
+		return signals, err
+	}
+	if err := s.updateDesiredState(ctx, a.State); err != nil {
+		return signals, err
+	}
+	if err := s.writeJournal(ctx, a); err != nil || a.State.Outcome != rollout.Running {
+		return signals, err
+	}
+	var superseded string
+	if !s.olderRolloutsStopped && !a.State.Stopping {
+		order := sequencer{s.execution}
+		if superseded, signals.BlockingRolloutID, err = order.checkConcurrentRollouts(ctx, a.State); err != nil {
+			return signals, err
+		}
+		if superseded == "" {
+			if superseded, err = order.checkEarlierStages(ctx); err != nil {
+				return signals, err
+			}
+		}
+		s.olderRolloutsStopped = superseded == "" && signals.BlockingRolloutID == ""
+	}
+	// The machine counts the age of Orca's poll from the start of this action. Subtract the time since then, so that a
+	// slow database does not make the poll look older and pause the rollout.
+	elapsed := time.Since(start)
+	stored, err := s.Journal.RolloutSignals(ctx, s.id)
+	releaseSlot() // The circuit breaker's query can be slow, and must not delay the writes of other rollouts.
+	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll-elapsed
+	signals.StopReason = cmp.Or(stored.StopReason, superseded)
+	// Check for a freeze or an open circuit breaker only while some members still have to be changed or to soak.
+	if signals.StopReason == "" && a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0 {
+		signals.StopReason = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members,
+			a.State.CountMembers(rollout.Applying) > 0)
+	}
+	return signals, err
+}
+
+// writeJournal stores the state, or only a heartbeat if the state has not changed.
+func (s *saver) writeJournal(ctx context.Context, a rollout.Save) error {
+	switch {
+	case !s.inJournal:
+		if err := s.createJournalRow(ctx, a.State); err != nil {
+			return err
+		}
+		// Also update the row to verify ownership, because an earlier call for this rollout may have created it.
+		fallthrough
+	case a.StateChanged:
+		return s.updateJournalRow(ctx, a.State)
+	}
+	return s.lease.Renew(ctx)
+}
+
+func (s *saver) createJournalRow(ctx context.Context, state rollout.State) (err error) {
+	if err := s.encodeJournalRow(state); err != nil {
+		return err
+	}
+	if s.lease.Row.EncryptedCommand, err = s.Journal.EncryptCommand(s.id, s.commandID); err != nil {
+		return err
+	}
+	s.lease.Row.Age = time.Since(s.requestedAt)
+	if err := s.lease.Create(ctx, s.claimedObjects()); err != nil {
+		return err
+	}
+	s.inJournal = true
+	if s.onRecorded != nil {
+		s.onRecorded()
+	}
+	return nil
+}
+
+func (s *saver) updateJournalRow(ctx context.Context, state rollout.State) (err error) {
+	if err := s.encodeJournalRow(state); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	outputs := s.outputs
+	if s.outputsSaved {
+		outputs = nil
+	}
+	s.mu.Unlock()
+	if s.lease.Row.EncryptedOutput, err = s.Journal.EncryptOutputs(s.id, outputs); err != nil {
+		return err
+	}
+	err = s.lease.Save(ctx)
+	s.outputsSaved = s.outputsSaved || err == nil && outputs != nil
+	return err
+}
+
+// encodeJournalRow encodes state and s.detail into s.lease.Row.
+func (s *saver) encodeJournalRow(state rollout.State) error {
+	summary := journal.NewSummary(s.Spec.Name, state, s.excludedMembers)
+	summary.Diff = s.diff.report
+	summary.Application, summary.AutoRollback = s.detail.Caller.Application, &s.detail.AutoRollback
+	content, err := json.Marshal(summary)
+	if err != nil {
+		return err
+	}
+	s.lease.Row.State, s.lease.Row.StartedWaveCount, s.lease.Row.Plan = string(state.Outcome),
+		state.StartedWaveCount, string(content)
+	for _, m := range state.Members {
+		if m.Phase != rollout.Applying {
+			continue
+		}
+		// Record which agent processes serve the member, so that a resumed rollout can query the same process for the
+		// results of its steps. This cannot race with an action, because no action runs on the member until this write
+		// succeeds.
+		if detail := s.memberDetail(m.Name); detail.StartedAt.IsZero() {
+			detail.AgentProcessIDs, detail.StartedAt = s.Pool.AgentProcessIDs(m.Name), time.Now()
+			s.setMemberDetail(m.Name, detail)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lease.Row.EncryptedDetail, err = s.Journal.EncryptDetail(s.id, s.detail)
+	return err
+}
+
+// updateDesiredState keeps the group's desired state in step with a rollout. When the first wave starts, it marks the
+// rollout's objects as outdated. When the rollout succeeds, it stores their new manifests.
+//
+// updateDesiredState is idempotent and runs before each journal write. A rollout therefore cannot start or succeed
+// until the desired state is updated.
+func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) error {
+	if s.isSync || state.StartedWaveCount == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
+		return m.Changed && m.Phase != rollout.Failed && !s.Plans[m.Name].PlanningFailed()
+	})
+	var steps []plan.Step
+	if i >= 0 {
+		steps = s.Plans[state.Members[i].Name].Steps
+	}
+	s.mu.Lock()
+	outdated := s.detail.ObjectsMarkedOutdated
+	s.mu.Unlock()
+	update := s.DesiredState.NewUpdate(s.Set, s.lease.Row.User)
+	// A restart, pause or resume leaves the stored manifest valid.
+	keepsManifest := len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil ||
+		steps[0].Op.GetRolloutPause() != nil || steps[0].Op.GetRolloutResume() != nil)
+	if !outdated && !keepsManifest {
+		wasCurrent, err := update.MarkOutdated(ctx, steps, s.claimedObjects())
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.detail.ObjectsMarkedOutdated, s.detail.ObjectWasUpToDate = true, wasCurrent
+		s.mu.Unlock()
+	}
+	if !state.Outcome.Succeeded() {
+		return nil
+	}
+	// Write a heartbeat first, so that a newer rollout keeps waiting for this rollout. If a newer rollout has already
+	// requested a stop, store nothing, because its desired state takes precedence.
+	if err := s.writeJournal(ctx, rollout.Save{}); err != nil {
+		return err
+	}
+	if signals, err := s.Journal.RolloutSignals(ctx, s.id); err != nil || signals.StopReason != "" {
+		return err
+	}
+	s.mu.Lock()
+	deleted, wasCurrent := slices.Sorted(maps.Keys(s.detail.DeletedObjects)), s.detail.ObjectWasUpToDate
+	s.mu.Unlock()
+	return update.Commit(ctx, state, steps, deleted, wasCurrent)
+}
+
+// prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes
+// the desired state. The row also tells every bridge that the rollout must be rolled back if it stops.
+func (s *saver) prepareRollback(ctx context.Context, state rollout.State) error {
+	s.mu.Lock()
+	prepared, automatic, outdated := s.detail.RollbackPrepared, s.detail.AutoRollback, s.detail.ObjectsMarkedOutdated
+	s.mu.Unlock()
+	if prepared || state.StartedWaveCount == 0 {
+		return nil
+	}
+	var keys []string
+	if !s.isSync && !outdated {
+		keys = slices.Sorted(maps.Keys(desired.Keys(s.claimedObjects())))
+	}
+	previous, err := s.DesiredState.Snapshot(ctx, s.Spec.Name, keys)
+	if err != nil {
+		return err
+	}
+	// Use a new writer for each attempt, so that the first row that was committed is kept.
+	row := store.PreviousState{RolloutID: s.id, Group: s.Spec.Name, Writer: rand.Text(), RollbackPending: automatic}
+	if err = s.Journal.Previous.Store(ctx, row, previous); errors.Is(err, rollback.ErrTooLarge) {
+		// A rollback then only marks the desired state as outdated.
+		err = s.Journal.Previous.Store(ctx, row, desired.Snapshot{})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.detail.RollbackPrepared = err == nil
+	return err
+}

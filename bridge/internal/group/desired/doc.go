@@ -1,0 +1,5 @@
+// Package desired stores the last deployed manifest of each object of a group.
+//   - An object is marked as outdated before the first member changes, and it is replaced only after the rollout has
+//     succeeded. A new object is added as outdated, so a drift check reports it as not checked.
+//   - The desired state has templates, never the values of a member.
+package desired

@@ -1,0 +1,95 @@
+package desired
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Decode decodes a row. If only its template is invalid, it returns both the object and an error.
+func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
+	row store.GroupObject) (*Object, error) {
+	content, err := s.Encrypter.Decrypt(encryptionContext(row.Group, row.Object),
+		row.EncryptedManifest)
+	if err != nil {
+		return nil, err
+	}
+	op := &linkv1.Operation{}
+	if err := proto.Unmarshal(content, op); err != nil {
+		return nil, err
+	}
+	op, isTemplate := unwrapTemplate(op)
+	p, err := plan.New([]*linkv1.Operation{op}, "", member.CallerOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
+		return nil, errors.New("invalid stored operation: expected exactly one manifest")
+	}
+	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas}
+	if isTemplate {
+		o.template, err = substitution.Parse(p, spec)
+	}
+	return o, err
+}
+
+// Object is one object of the desired state.
+type Object struct {
+	Key  string
+	Plan *plan.Plan
+	Step plan.Step
+	// template is set if step has placeholders. StepFor returns the step for a member.
+	template *substitution.Template
+	// Replicas is set if the object was scaled after it was deployed.
+	Replicas *int32
+}
+
+// WasAppliedTo reports whether manifest is the last one that was applied to a live object. manifest is the desired
+// manifest with some member's values, or nil.
+func (o *Object) WasAppliedTo(live, manifest plan.Object) bool {
+	return live != nil && manifest != nil &&
+		(live.WasAppliedFrom(manifest) || plan.UsesSourceCapacity(o.Step) && live.HasContent(manifest))
+}
+
+// WithEarlierValues returns the operation that a live object was applied from, if that was the object's template with
+// other values. Otherwise, it returns nil.
+func (o *Object) WithEarlierValues(live plan.Object) *linkv1.Operation {
+	if o.template == nil || live == nil {
+		return nil
+	}
+	applied := live.LastApplied()
+	if applied == nil {
+		applied = live
+	}
+	manifest := o.template.WithValuesOf(applied)
+	if !o.WasAppliedTo(live, manifest) {
+		return nil
+	}
+	op, _ := plan.WithManifest(o.Step.Op, manifest) // A decoded manifest can always be encoded.
+	return op
+}
+
+// StepFor returns the step that applies a desired object to a member, with the member's current values.
+func (s *State) StepFor(ctx context.Context, spec *groupspec.Spec, o *Object,
+	account string) (plan.Step, error) {
+	if o.template == nil {
+		return o.Step, nil
+	}
+	if !spec.Substitute {
+		return plan.Step{}, errors.New(`the manifest has placeholders, but the group no longer sets "substitute: true"; ` +
+			"enable substitution or deploy the resource again")
+	}
+	p, err := o.template.Render(s.Directory.LookupFor(ctx, spec, account))
+	if err != nil {
+		return plan.Step{}, err
+	}
+	return p.Steps[0], nil
+}

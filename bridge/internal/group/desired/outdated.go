@@ -1,0 +1,95 @@
+package desired
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+)
+
+// This file finds out why the desired state of an object is outdated, so that a drift check or a sync can name the next
+// step. The step is never to repeat the last deploy, which may be the release that a user is rolling back.
+
+// UnknownOutdatedCause is the cause if the rollout that made an object outdated is not among the recent rollouts.
+const UnknownOutdatedCause = "the stored state is outdated because of a patch, an undo, an incomplete rollout or " +
+	"rollback, or a deploy without a common manifest; deploy the version that you want"
+
+// ExplainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
+// read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
+func (s *State) ExplainOutdated(ctx context.Context, canView registry.Visibility, group string,
+	keys []string) map[string]string {
+	causes, err := s.findOutdatedCauses(ctx, canView, group, keys)
+	if err != nil {
+		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
+	}
+	return causes
+}
+
+func (s *State) findOutdatedCauses(ctx context.Context, canView registry.Visibility, group string,
+	keys []string) (map[string]string, error) {
+	causes := map[string]string{}
+	if len(keys) == 0 {
+		return causes, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := s.Journal.RecentRollouts(ctx, group, journal.MaxRollbackCandidates)
+	if err != nil {
+		return causes, err
+	}
+	rollbacks, err := s.Journal.FindRollbacks(ctx, rows)
+	if err != nil {
+		return causes, err
+	}
+	for i := 0; i < len(rows) && len(causes) < len(keys); i++ {
+		r, err := s.Journal.FindRecord(ctx, rows[i].ID)
+		if err != nil {
+			return causes, err
+		}
+		if r == nil || !r.Detail.ObjectsMarkedOutdated || !registry.CanViewMembers(canView, r.State.Members) {
+			continue
+		}
+		cause := outdatedCause(r, rollbacks[r.Row.ID])
+		for key := range Keys(r.Detail.ClaimedObjects) {
+			if cause != "" && causes[key] == "" && slices.Contains(keys, key) {
+				causes[key] = cause
+			}
+		}
+	}
+	return causes, nil
+}
+
+// outdatedCause returns why a rollout leaves its objects outdated, or "" if they must have been outdated before the
+// rollout. report is the rollout's rollback, or nil.
+func outdatedCause(r *journal.Record, report *rollback.Report) string {
+	const deploy = "deploy the version that you want"
+	id, command := r.Row.ID, rollback.Command(r.Row.Group, r.Row.ID)
+	switch {
+	case report.HasUndoneRollout():
+		return ""
+	case report != nil && report.State == rollback.Incomplete:
+		cause := "its last rollback is incomplete in " +
+			report.NameMembers(func(m rollback.MemberResult) bool { return !m.IsRestored() })
+		if advice := report.MissingStateAdvice(); advice != "" {
+			// Only a deploy through the group updates the desired state.
+			return cause + "; " + advice + " through the group"
+		}
+		return fmt.Sprintf(`%s; %s, or finish it with "%s"`, cause, deploy, command)
+	case report != nil:
+		return fmt.Sprintf("rollout %s is being rolled back; retry after the rollback finishes", id)
+	case r.IsUnfinished():
+		return fmt.Sprintf("rollout %s is still running; retry after it finishes", id)
+	case !rollout.Outcome(r.Row.State).Succeeded():
+		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
+	case journal.IsScaleVerb(r.Row.Verb):
+		return ""
+	case slices.Contains([]string{journal.DeployVerb, "apply", "create", "replace"}, r.Row.Verb):
+		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+
+			"see docs/groups.md#clusters-that-join-later", id)
+	}
+	return fmt.Sprintf("rollout %s (%s) changed it without a manifest; %s", id, r.Row.Verb, deploy)
+}

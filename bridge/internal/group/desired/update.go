@@ -1,0 +1,148 @@
+package desired
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Update writes the changes of one rollout to the desired state.
+type Update struct {
+	*planset.Set
+
+	state *State
+	user  string
+}
+
+// NewUpdate returns the update for a user's rollout of the given plans.
+func (s *State) NewUpdate(plans *planset.Set, user string) *Update {
+	return &Update{Set: plans, state: s, user: user}
+}
+
+// MarkOutdated marks every object that the rollout changes as outdated. If the rollout is a scale, it reports whether
+// the object was up to date.
+func (u *Update) MarkOutdated(ctx context.Context, steps []plan.Step,
+	claims map[string]string) (wasCurrent bool, err error) {
+	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
+		if wasCurrent, err = u.state.IsGroupObjectCurrent(ctx, u.Spec.Name,
+			steps[0].Ref.Key()); err != nil {
+			return false, err
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(Keys(claims))) {
+		if err := u.state.MarkGroupObjectStale(ctx, u.Spec.Name, key); err != nil {
+			return false, err
+		}
+	}
+	return wasCurrent, u.addOutdatedObjects(ctx)
+}
+
+// addOutdatedObjects adds the objects that the rollout deploys for the first time to the desired state, as outdated. A
+// drift check therefore reports them even if their manifests are never stored.
+func (u *Update) addOutdatedObjects(ctx context.Context) error {
+	added := map[string]bool{}
+	for _, member := range u.Members {
+		p := u.Plans[member].Plan
+		if p == nil {
+			continue
+		}
+		for _, step := range p.Steps {
+			key := step.Ref.Key()
+			if step.Manifest == nil || added[key] || step.Ref.IsJobOrPod() || len(key) > maxObjectKeyLength ||
+				step.Manifest.NestedObject("metadata")["generateName"] != nil {
+				continue
+			}
+			added[key] = true
+			op, err := identityOperation(step)
+			if err != nil {
+				return err
+			}
+			row, err := u.newDesiredRow(key, op)
+			if err != nil {
+				return err
+			}
+			if err := u.state.AddOutdatedGroupObject(ctx, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// identityOperation returns an apply whose manifest only identifies a step's object and its version. It is never sent,
+// but bridges of every release decode the operation of an outdated object.
+func identityOperation(step plan.Step) (*linkv1.Operation, error) {
+	metadata := map[string]any{"name": step.Ref.Name, "namespace": step.Ref.Namespace}
+	if step.Manifest.IsVersioned() {
+		const name, version = "artifact.spinnaker.io/name", "artifact.spinnaker.io/version"
+		metadata["annotations"] = map[string]any{
+			name: step.Manifest.Annotation(name), version: step.Manifest.Annotation(version),
+		}
+	}
+	return plan.WithManifest(&linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{}}},
+		plan.Object{"apiVersion": step.Manifest["apiVersion"], "kind": step.Manifest["kind"], "metadata": metadata})
+}
+
+// Commit writes the changes of a successful rollout to the desired state. An object that was patched or
+// rolled back stays outdated. deleted has the keys of the deleted objects, and wasCurrent is the result of
+// MarkOutdated.
+func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.Step,
+	deleted []string, wasCurrent bool) error {
+	for _, key := range deleted {
+		if err := u.state.DeleteGroupObject(ctx, u.Spec.Name, key); err != nil {
+			return err
+		}
+	}
+	for _, step := range steps {
+		var err error
+		switch key := step.Ref.Key(); {
+		case step.Op.GetScale() != nil && wasCurrent:
+			err = u.state.ScaleGroupObject(ctx, u.Spec.Name, key, step.Op.GetScale().GetReplicas())
+		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
+			len(key) <= maxObjectKeyLength:
+			var hasValues bool
+			if hasValues, err = u.mayHaveSelectorValues(ctx, steps, step); err == nil && !hasValues {
+				err = u.storeManifest(ctx, state, key, step)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storeManifest stores a step's operation in the desired state.
+func (u *Update) storeManifest(ctx context.Context, state rollout.State, key string, step plan.Step) error {
+	op, isTemplate, err := u.desiredOperation(state, step)
+	if op == nil || err != nil {
+		return err
+	}
+	op = proto.CloneOf(op)
+	if op.Caller = nil; isTemplate {
+		op = wrapTemplate(op)
+	}
+	row, err := u.newDesiredRow(key, op)
+	if err != nil {
+		return err
+	}
+	return u.state.PutGroupObject(ctx, row)
+}
+
+// newDesiredRow returns the row that stores an operation. The operation is encrypted, because it may contain a Secret.
+func (u *Update) newDesiredRow(key string, op *linkv1.Operation) (store.GroupObject, error) {
+	row := store.GroupObject{Group: u.Spec.Name, Object: key, User: u.user}
+	content, err := proto.Marshal(op)
+	if err == nil {
+		row.EncryptedManifest, err = u.state.Encrypter.Encrypt(encryptionContext(row.Group, key), content)
+	}
+	return row, err
+}

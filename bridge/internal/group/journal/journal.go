@@ -1,0 +1,128 @@
+package journal
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// QueryTimeout limits one query of the journal, or a short sequence of queries.
+const QueryTimeout = 10 * time.Second
+
+// TTL is how long rollouts stay in the journal. An undo ignores rollouts that are older.
+const TTL = 7 * 24 * time.Hour
+
+// StateInterrupted is the journal's state for a rollout whose owner has stopped writing heartbeats. Such a rollout can
+// still be resumed.
+const StateInterrupted = "interrupted"
+
+// InterruptedReason explains why such a rollout did not succeed.
+const InterruptedReason = "its bridge, Clouddriver or Fiat stopped, and nothing resumed the rollout"
+
+// Store stores the progress of rollouts, so that any bridge can resume or stop a rollout and detect conflicts.
+// It is implemented by store.Store.
+type Store interface {
+	RollbackStore
+
+	CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error
+	SaveRollout(ctx context.Context, c store.Rollout) (owned bool, err error)
+	HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error)
+	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (owned bool, err error)
+	StopRollout(ctx context.Context, id, reason string) error
+	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
+	RecordTaskPolls(ctx context.Context, tasks []string) error
+
+	FindRollout(ctx context.Context, id string) ([]store.Rollout, error)
+	RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error)
+	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
+	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
+	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
+	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
+	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
+	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)
+	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
+}
+
+// Journal reads and writes the records of rollouts and rollbacks.
+type Journal struct {
+	Store
+
+	// Previous holds the objects as they were before and after each change.
+	Previous *PreviousStates
+
+	encrypter                 Encrypter
+	bridgeName                string
+	saveSlots, heartbeatSlots chan struct{}
+}
+
+// ErrNotRecorded means that a rollout that has started cannot be found.
+var ErrNotRecorded = errors.New("the rollout is not in the journal; check which clusters have the change")
+
+// ErrNoRollout means that a group has no rollout that matches a request.
+var ErrNoRollout = errors.New("no rollout")
+
+// New returns the journal of the named bridge.
+func New(s Store, encrypter Encrypter, bridgeName string, metrics prometheus.Registerer) *Journal {
+	return &Journal{Store: s, Previous: newPreviousStates(s, encrypter, metrics), encrypter: encrypter,
+		bridgeName: bridgeName, saveSlots: make(chan struct{}, MaxConcurrentSaves),
+		heartbeatSlots: make(chan struct{}, maxConcurrentHeartbeats)}
+}
+
+// FindRecord returns the rollout with the given ID, or nil if there is none.
+func (j *Journal) FindRecord(ctx context.Context, id string) (*Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	rows, err := j.FindRollout(ctx, id)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return j.DecodeRecord(ctx, rows[0])
+}
+
+// DecodeRecord decodes a row of the journal.
+func (j *Journal) DecodeRecord(ctx context.Context, row store.Rollout) (*Record, error) {
+	r := &Record{Row: row}
+	err := json.Unmarshal([]byte(row.Plan), &r.Summary)
+	switch {
+	case err != nil:
+	case r.Summary.State == nil:
+		err = j.convertLegacyRecord(ctx, r)
+	case len(row.EncryptedDetail) > 0:
+		err = j.decryptJSON(row.ID, row.EncryptedDetail, &r.Detail)
+		fallthrough
+	default:
+		r.State = *r.Summary.State
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
+	}
+	return r, nil
+}
+
+// SaveRecord stores a modified state of a rollout that no execution runs.
+func (j *Journal) SaveRecord(ctx context.Context, r *Record) error {
+	r.Summary.State = &r.State
+	r.Summary.Error, r.Summary.Warnings = ResultMessages(r.Row.Group, r.State, false)
+	content, err := json.Marshal(r.Summary)
+	if err != nil {
+		return err
+	}
+	r.Row.State, r.Row.Plan, r.Row.EncryptedOutput = string(r.State.Outcome), string(content), nil
+	lease := Lease{Row: r.Row, journal: j}
+	err = lease.Save(ctx)
+	r.Row = lease.Row
+	return err
+}
+
+// MarkTasksPolled records in the journal that Orca has polled the tasks.
+func (j *Journal) MarkTasksPolled(ctx context.Context, tasks []string) error {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	return j.RecordTaskPolls(ctx, tasks)
+}

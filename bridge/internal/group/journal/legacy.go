@@ -1,0 +1,48 @@
+package journal
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+)
+
+// convertLegacyRecord fills in the state of a rollout that release 0.2.0 stored as a list of waves and one result row
+// for each member.
+func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
+	parts, err := j.LegacyMemberResults(ctx, r.Row.ID)
+	if err != nil {
+		return err
+	}
+	problems := map[string]string{}
+	for _, part := range parts {
+		problems[part.Account] = part.ErrorMessage
+	}
+	r.State = rollout.State{StartedWaveCount: r.Row.StartedWaveCount, Outcome: rollout.Outcome(r.Row.State)}
+	if r.IsUnfinished() {
+		r.State.Outcome = rollout.Running
+	}
+	r.Detail.Members = map[string]*MemberDetail{}
+	for i, wave := range r.Summary.Waves {
+		for _, name := range wave {
+			m := rollout.Member{Name: name, Wave: i + 1, Phase: rollout.Applied, Changed: true}
+			switch problem, ended := problems[name]; {
+			case m.Wave > r.Row.StartedWaveCount:
+				m.Phase, m.Changed = rollout.Pending, false
+			case !ended:
+				m.Phase = rollout.Applying
+			case problem != "":
+				m.Phase, m.Reason = rollout.Failed, problem
+			case m.Wave == r.Row.StartedWaveCount && r.IsUnfinished():
+				m.Phase = rollout.Progressing
+			}
+			r.State.Members = append(r.State.Members, m)
+			if m.Changed {
+				r.Detail.Members[name] = &MemberDetail{
+					AgentProcessIDs: r.Summary.AgentProcessIDs[name], StartedAt: time.Now().Add(-r.Row.Age),
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file writes and reads the previous states of members.
+
+const (
+	// MaxPreviousStateBytes limits the previous states of all groups together. Above it, the oldest states are deleted
+	// before TTL, but not before MinPreviousStateTTL, which outlasts a rollout and its automatic rollback.
+	MaxPreviousStateBytes = 1 << 30
+	MinPreviousStateTTL   = 2 * time.Hour
+	// maxBatchRows and maxBatchBytes limit the states that one statement stores. A larger state has its own statement.
+	maxBatchRows, maxBatchBytes = 200, 1 << 20
+)
+
+// ErrStateUnreadable means that a stored state cannot be decrypted or decoded. Unlike a database error, it is
+// permanent.
+var ErrStateUnreadable = errors.New("the previous state cannot be decrypted; its encryption key may have been retired")
+
+// RollbackStore stores previous states and rollbacks. It is implemented by store.Store.
+type RollbackStore interface {
+	PutPreviousStates(ctx context.Context, states []store.PreviousState) error
+	PreviousStates(ctx context.Context, id, account string) ([]store.PreviousState, error)
+	PrunePreviousStates(ctx context.Context, minAge, maxAge time.Duration, maxBytes int64) error
+
+	PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]store.Rollout, error)
+	ClearPendingRollback(ctx context.Context, id string) error
+	AbandonedRollbacks(ctx context.Context, timeout time.Duration) ([]store.Rollout, error)
+	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)
+	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
+		limit int) ([]store.Rollout, error)
+	ReopenRollback(ctx context.Context, r store.Rollout, previousOwner string) (owned bool, err error)
+}
+
+// PreviousStates encodes previous states, and combines the concurrent writes of all rollouts into batches.
+type PreviousStates struct {
+	store     RollbackStore
+	encrypter Encrypter
+	Codec     *rollback.Codec
+	// batchSlot holds a value while a batch is being stored. The next batch fills up in the meantime.
+	batchSlot chan struct{}
+
+	// NotStored counts the members whose state could not be stored.
+	NotStored prometheus.Counter
+
+	mu   sync.Mutex
+	open *stateBatch
+}
+
+// stateBatch holds the rows of one statement. err is set before done is closed.
+type stateBatch struct {
+	rows  []store.PreviousState
+	bytes int
+	done  chan struct{}
+	err   error
+}
+
+func newPreviousStates(s RollbackStore, encrypter Encrypter, metrics prometheus.Registerer) *PreviousStates {
+	p := &PreviousStates{
+		store: s, encrypter: encrypter, Codec: rollback.NewCodec(), batchSlot: make(chan struct{}, 1),
+		NotStored: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "fairlead", Subsystem: "bridge", Name: "group_previous_state_failures_total",
+			Help: "Times that the previous state of a cluster could not be read or stored before a rollout changed it.",
+		}),
+	}
+	metrics.MustRegister(p.NotStored)
+	return p
+}
+
+// Store stores a value in a row, and returns once the row is committed.
+func (p *PreviousStates) Store(ctx context.Context, row store.PreviousState, value any) error {
+	content, err := p.Codec.Encode(value)
+	if err != nil {
+		return err
+	}
+	if row.Encrypted, err = p.encrypter.Encrypt(row.SecretName(), content); err != nil {
+		return err
+	}
+	batch, isFirst := p.addToBatch(row)
+	if isFirst {
+		p.storeBatch(ctx, batch)
+	}
+	<-batch.done
+	return batch.err
+}
+
+// addToBatch adds a row to the open batch. If the row is the first of its batch, the caller must store the batch.
+func (p *PreviousStates) addToBatch(row store.PreviousState) (batch *stateBatch, isFirst bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open == nil || len(p.open.rows) == maxBatchRows || p.open.bytes+len(row.Encrypted) > maxBatchBytes {
+		p.open, isFirst = &stateBatch{done: make(chan struct{})}, true
+	}
+	p.open.rows, p.open.bytes = append(p.open.rows, row), p.open.bytes+len(row.Encrypted)
+	return p.open, isFirst
+}
+
+func (p *PreviousStates) storeBatch(ctx context.Context, batch *stateBatch) {
+	defer close(batch.done)
+	// Ignore the cancellation of ctx, because the batch also has the rows of other rollouts.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
+	defer cancel()
+	select {
+	case p.batchSlot <- struct{}{}:
+		defer func() { <-p.batchSlot }()
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	if p.open == batch {
+		p.open = nil
+	}
+	p.mu.Unlock()
+	batch.err = p.store.PutPreviousStates(ctx, batch.rows)
+}
+
+// Load decodes the rows of one account into values, which are indexed by store.StatePart. It reports whether the
+// state before the change is stored.
+func (p *PreviousStates) Load(ctx context.Context, id, account string, values ...any) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	rows, err := p.store.PreviousStates(ctx, id, account)
+	if err != nil {
+		return false, err
+	}
+	for _, row := range rows[:min(len(rows), len(values))] {
+		content, err := p.encrypter.Decrypt(row.SecretName(), row.Encrypted)
+		if err != nil || p.Codec.Decode(content, values[row.Part]) != nil {
+			return false, ErrStateUnreadable
+		}
+		found = found || row.Part == store.BeforeChange
+	}
+	return found, nil
+}

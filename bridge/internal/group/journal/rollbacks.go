@@ -1,0 +1,60 @@
+package journal
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// MaxRollbackCandidates limits the rollouts that are searched for the newest one that changed something.
+const MaxRollbackCandidates = 100
+
+// StageWaitTTL is how long after its success a rollout can still be stopped by its stage.
+const StageWaitTTL = time.Hour
+
+// RollbackID returns the ID of a rollout's rollback in the journal. A rollout therefore has at most one rollback.
+func RollbackID(rolloutID string) string {
+	sum := sha256.Sum256([]byte(store.RollbackVerb + "/" + rolloutID))
+	return hex.EncodeToString(sum[:16])
+}
+
+// FindRollbacks returns the rollbacks of the given rollouts, by the ID of the rollout.
+func (j *Journal) FindRollbacks(ctx context.Context, rollouts []store.Rollout) (map[string]*rollback.Report, error) {
+	var ids []string
+	for _, row := range rollouts {
+		if row.StartedWaveCount > 0 && row.State != string(rollout.Running) {
+			ids = append(ids, RollbackID(row.ID))
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	rows, err := j.RolloutsByID(ctx, ids)
+	reports := map[string]*rollback.Report{}
+	for _, row := range rows {
+		if report := DecodeRollback(row); report != nil {
+			reports[report.RolloutID] = report
+		}
+	}
+	return reports, err
+}
+
+// DecodeRollback returns the report in a row of the journal, or nil if the row is not a rollback.
+func DecodeRollback(row store.Rollout) *rollback.Report {
+	var summary Summary
+	if row.Verb != store.RollbackVerb || json.Unmarshal([]byte(row.Plan), &summary) != nil {
+		return nil
+	}
+	return summary.Rollback
+}
+
+// NeedsRollback reports whether a rollout has ended in a state in which autoRollback applies.
+func NeedsRollback(row store.Rollout) bool {
+	return row.State == string(rollout.Stopped) || row.State == StateInterrupted
+}

@@ -1,0 +1,41 @@
+package journal
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// The verbs of the operations that need special handling.
+const (
+	DeployVerb  = "deploy"
+	RunJobVerb  = "run job"
+	EnableVerb  = "enable"
+	DisableVerb = "disable"
+	UndoVerb    = "undo rollout"
+)
+
+var camelCaseWordPattern = regexp.MustCompile(`[A-Z][a-z]*`)
+
+// SyncVerb is the verb of a rollout whose plans come from the desired state.
+const SyncVerb = "sync"
+
+// VerbOf returns the verb for the name of an operation class: "undo rollout" for
+// KubernetesUndoRolloutManifestOperation.
+func VerbOf(operation string) string {
+	words := slices.DeleteFunc(camelCaseWordPattern.FindAllString(operation, -1), func(word string) bool {
+		return word == "Kubernetes" || word == "Manifest" || word == "Operation"
+	})
+	return strings.ToLower(strings.Join(words, " "))
+}
+
+// IsScaleVerb reports whether a rollout with the verb changes only replicas.
+func IsScaleVerb(verb string) bool { return verb == "scale" || verb == "resize server group" }
+
+// Describe names a rollout in a message.
+func Describe(row store.Rollout) string {
+	return fmt.Sprintf("rollout %s (%s %s)", row.ID, row.Verb, row.Target)
+}

@@ -1,0 +1,171 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+const (
+	// MaxConcurrent limits the members on which one command or rollout runs operations at the same time.
+	MaxConcurrent = 64
+	// ReconnectTimeout is how long agents may take to connect to a bridge that has just started.
+	ReconnectTimeout = 20 * time.Second
+	// RetryInterval is the delay before an operation on a member is retried.
+	RetryInterval = time.Second
+	// ReadTimeout limits the read of one object.
+	ReadTimeout = time.Minute
+	// MaxReasonLength limits the length of a member's failure reason in the journal, in characters.
+	MaxReasonLength = 1024
+)
+
+// StepTimeout is how long one step may take in one member. It equals Clouddriver's default timeout for one kubectl
+// command.
+const StepTimeout = 10 * time.Minute
+
+// Client sends the operations of one group to its members. It is a value: each With method returns a modified copy.
+type Client struct {
+	pool    *Pool
+	queue   shareQueue
+	options call.Options
+	// admittedMember is the member on which the client's operations are already admitted, or "".
+	admittedMember string
+	decoder        *plan.SharedDecoder
+}
+
+// Client returns a client for a group's ordinary operations.
+func (p *Pool) Client(group string) Client {
+	return Client{pool: p, queue: p.operations, options: call.Options{Group: group}}
+}
+
+// RollbackClient returns a client that uses the capacity that is reserved for rollbacks.
+func (p *Pool) RollbackClient(group string) Client {
+	return Client{pool: p, queue: p.rollbacks, options: call.Options{Group: group}}
+}
+
+// PreviewClient returns a client whose dry runs are allowed during a freeze, because no change follows them.
+func (p *Pool) PreviewClient(group string) Client {
+	return Client{pool: p, queue: p.operations, options: call.Options{Group: group, IsPreview: true}}
+}
+
+// WithRepeatedReads returns a client whose reads are omitted from the operation history.
+func (c Client) WithRepeatedReads() Client {
+	c.options.IsRepeatedRead = true
+	return c
+}
+
+// WithSharedDecoder returns a client whose decoded objects share memory. They must not be modified.
+func (c Client) WithSharedDecoder() Client {
+	c.decoder = &plan.SharedDecoder{}
+	return c
+}
+
+// Read runs a read or a dry run on a member. Each call has its own size limit for the output, so concurrent commands
+// cannot cause the output to be truncated.
+func (c Client) Read(ctx context.Context, member string, op *linkv1.Operation) Result {
+	return c.RunWithBuffer(ctx, member, op, NewObjectBuffer())
+}
+
+// Write runs a change on a member. An agent runs the changes with the same operationID once, unless the ID is empty.
+func (c Client) Write(ctx context.Context, member string, op *linkv1.Operation, operationID string) Result {
+	c.options.IsMutation, c.options.OperationID = true, operationID
+	return c.RunWithBuffer(ctx, member, op, NewObjectBuffer())
+}
+
+// RunWithReadTimeout runs a read or a dry run on a member. The timeout does not include the wait for capacity.
+func (c Client) RunWithReadTimeout(ctx context.Context, member string, op *linkv1.Operation,
+	output *Buffer) Result {
+	c, release, err := c.Admit(ctx, member)
+	if err != nil {
+		return Result{Member: member, Err: err}
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
+	defer cancel()
+	return c.RunWithBuffer(ctx, member, op, output)
+}
+
+// RunWithBuffer is like Read, with a buffer from the caller.
+func (c Client) RunWithBuffer(ctx context.Context, member string, op *linkv1.Operation,
+	output *Buffer) Result {
+	c, release, err := c.Admit(ctx, member)
+	if err != nil {
+		return Result{Member: member, Err: err}
+	}
+	defer release()
+	outcome, err := c.pool.Runner.Run(ctx, member, op, c.options, output)
+	return Result{Member: member, Outcome: outcome, Err: err, Output: output.buf.Bytes(),
+		Truncated: output.truncated, Decoder: c.decoder}
+}
+
+// RetryWhileDisconnected retries a read-only operation while the member's agent is disconnected, until the deadline.
+func RetryWhileDisconnected(ctx context.Context, deadline time.Time, call func() Result) Result {
+	for {
+		a := call()
+		if !a.IsDisconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, RetryInterval) != nil {
+			return a
+		}
+	}
+}
+
+// NewGet returns the request that reads an object.
+func NewGet(ref plan.Ref) *linkv1.Get {
+	return &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
+}
+
+// GetObject reads an object from a member. If the object does not exist, it returns nil and a successful result.
+func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
+	c, get, release, err := c.admitGet(ctx, member, get)
+	if err != nil {
+		return nil, Result{Member: member, Err: err}
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
+	defer cancel()
+	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: CallerOf(ctx)}
+	a := c.Read(ctx, member, op)
+	switch {
+	case a.IsNotFound():
+		return nil, Success(member)
+	case !a.OK():
+		return nil, a
+	}
+	live, err := a.DecodeObject()
+	a.Err = err
+	return live, a
+}
+
+// GetObjectWithRetry is like GetObject, but retries until the deadline while the agent is disconnected.
+func (c Client) GetObjectWithRetry(ctx context.Context, deadline time.Time, member string,
+	ref plan.Ref) (live plan.Object, a Result) {
+	a = RetryWhileDisconnected(ctx, deadline, func() (a Result) {
+		live, a = c.GetObject(ctx, member, NewGet(ref))
+		return a
+	})
+	return live, a
+}
+
+// CallerOf returns the caller to attach to an operation, which the agent needs for impersonation.
+func CallerOf(ctx context.Context) *linkv1.Caller {
+	caller := call.CallerOf(ctx)
+	return &linkv1.Caller{User: caller.User, Execution: caller.Execution}
+}
+
+// ForEach calls fn for each member concurrently, and waits for all calls.
+func ForEach(members []string, fn func(i int, member string)) {
+	var eg errgroup.Group
+	eg.SetLimit(MaxConcurrent)
+	for i, member := range members {
+		eg.Go(func() error {
+			fn(i, member)
+			return nil
+		})
+	}
+	_ = eg.Wait() // No call returns an error.
+}

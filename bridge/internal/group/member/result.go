@@ -1,0 +1,151 @@
+package member
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/redact"
+	"github.com/fairlead/fairlead/internal/truncate"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+var (
+	ErrOutputTooLong = errors.New("the cluster's response is too large")
+	ErrNotAnObject   = errors.New("the cluster's response is not a JSON object")
+)
+
+// Result is the result of one operation on one member.
+type Result struct {
+	Member  string
+	Outcome *linkv1.Outcome
+	Err     error
+	Output  []byte
+	// Truncated reports that the output did not fit into its buffer.
+	Truncated bool
+	// Inconclusive reports that the success stands for a dry run that had no result.
+	Inconclusive bool
+	// Decoder decodes the output. It may be nil.
+	Decoder *plan.SharedDecoder
+}
+
+// ChangedNothing reports whether a failed step certainly had no effect.
+func (a *Result) ChangedNothing(step plan.Step) bool {
+	failures := a.Outcome.GetFailures()
+	rejected := len(failures) == 1 && failures[0].GetCode() >= 400 && failures[0].GetCode() < 500
+	var frozen *operations.FrozenError
+	return a.IsDisconnected() || errors.As(a.Err, &frozen) || rejected && step.Ref.Name != ""
+}
+
+// IsDryRunUnsupported reports whether a dry run failed because of a webhook with side effects or an old agent.
+func (a *Result) IsDryRunUnsupported() bool {
+	return slices.ContainsFunc(a.Outcome.GetFailures(), func(f *linkv1.Failure) bool {
+		return strings.Contains(f.GetMessage(), "does not support dry run") ||
+			strings.Contains(f.GetMessage(), "this agent does not support the operation")
+	})
+}
+
+// Inconclusive returns a success for a step whose dry run failed without predicting a failure of the real change.
+func Inconclusive(member string) Result {
+	a := Success(member)
+	a.Inconclusive = true
+	return a
+}
+
+// Success returns a successful result without output.
+func Success(member string) Result {
+	return Result{Member: member, Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+}
+
+// OK reports whether the operation succeeded.
+func (a *Result) OK() bool { return a.ErrorMessage(nil) == "" }
+
+// ErrorMessage returns the failure as kubectl would print it, or "" on success. Pass op if the operation may have
+// changed the cluster, so that the message warns about that. Otherwise, pass nil.
+func (a *Result) ErrorMessage(op *linkv1.Operation) string {
+	return kubectl.ErrorMessage(op, a.Outcome, a.Err)
+}
+
+// ToProblem converts the failure to a rollout.Problem. If secret is true, the stored reason omits the cluster's
+// message, which may quote a Secret.
+func (a *Result) ToProblem(op *linkv1.Operation, secret bool) rollout.Problem {
+	p := rollout.Problem{Detail: a.ErrorMessage(op)}
+	p.Reason = truncate.Text(p.Detail, MaxReasonLength)
+	if failures := a.Outcome.GetFailures(); secret && a.Err == nil && len(failures) > 0 {
+		p.Reason = redact.FailureMessage(failures[0])
+	}
+	return p
+}
+
+// IsDisconnected reports whether no agent picked up the operation.
+func (a *Result) IsDisconnected() bool {
+	var started interface{ NotStarted() bool }
+	return errors.As(a.Err, &started) && started.NotStarted() ||
+		a.Outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED
+}
+
+// FailedWith reports whether the API server rejected the operation with a metav1.StatusReason.
+func (a *Result) FailedWith(reason string) bool {
+	failures := a.Outcome.GetFailures()
+	return len(failures) == 1 && failures[0].GetReason() == reason
+}
+
+// IsNotFound reports whether the object or its kind does not exist. It also checks the message, because the logs
+// command reports NotFound only as text.
+func (a *Result) IsNotFound() bool {
+	failures := a.Outcome.GetFailures()
+	return a.FailedWith("NotFound") || len(failures) == 1 &&
+		(failures[0].GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND && !failures[0].GetDiscoveryFailed() ||
+			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
+}
+
+// DecodeObject decodes the operation's output as one Kubernetes object.
+func (a *Result) DecodeObject() (plan.Object, error) {
+	if a.Truncated {
+		return nil, ErrOutputTooLong
+	}
+	o, err := a.Decoder.Decode(a.Output)
+	if err != nil {
+		return nil, ErrNotAnObject
+	}
+	return o, nil
+}
+
+// FailedOutcome returns the outcome of a command that failed with a message from the bridge.
+func FailedOutcome(message string) *linkv1.Outcome {
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+		Cause: linkv1.Failure_CAUSE_CLIENT, Message: message}}}
+}
+
+// GroupFailure returns the outcome of a read that failed for a whole group.
+func GroupFailure(r *groupspec.Spec, err error) *linkv1.Outcome {
+	return FailedOutcome(fmt.Sprintf("group %s: %s", r.Name, err))
+}
+
+// VisitItems calls visit for each object in the output of a list. It returns a result without the output.
+func (a *Result) VisitItems(visit func(plan.Object)) Result {
+	var output struct{ Items []json.RawMessage }
+	switch {
+	case !a.OK():
+		return Result{Member: a.Member, Outcome: a.Outcome, Err: a.Err, Truncated: a.Truncated}
+	case a.Truncated:
+		return Result{Err: ErrOutputTooLong, Truncated: true}
+	case json.Unmarshal(a.Output, &output) != nil:
+		return Result{Err: ErrNotAnObject}
+	}
+	for _, item := range output.Items { // Decode one item at a time, because a decoded list is many times larger.
+		o, err := plan.Decode(item)
+		if err != nil {
+			return Result{Err: ErrNotAnObject}
+		}
+		visit(o)
+	}
+	return Success(a.Member)
+}

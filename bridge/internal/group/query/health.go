@@ -1,0 +1,168 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
+	"github.com/fairlead/fairlead/internal/limits"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file reads one object from all members, and returns its least healthy copy.
+
+const (
+	// MemberAnnotation is the annotation that names the member from which an object was read through a group.
+	MemberAnnotation = "fairlead.io/account"
+	// maxStatusReasons limits the different reasons in the status of a group's object.
+	maxStatusReasons = 5
+)
+
+// CheckHealth implements plugin.HealthChecker for groups and single accounts.
+func (q *Reader) CheckHealth(ctx context.Context, account string, op *linkv1.Operation, holdTimeout time.Duration,
+	output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
+	r, members, err := q.Directory.Resolve(account)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case r == nil:
+		return q.Checker.Check(ctx, account, op, holdTimeout, output)
+	}
+	if err := q.Directory.Authorize(ctx, registry.ActionRead, members...); err != nil {
+		return member.GroupFailure(r, err), nil, nil
+	}
+	// Without the journal, a stage could succeed while its rollout is rolled back, or fail without a rollback.
+	wait, err := q.Supervisor.FindStageWait(ctx, r.Name, op.GetGet())
+	switch {
+	case err != nil && r.AutoRollback:
+		return member.GroupFailure(r, err), nil, nil
+	case wait != nil && wait.HasFailed():
+		return wait.WriteFailure(output)
+	}
+	status := q.checkMembers(ctx, r, members, op, holdTimeout, wait)
+	if wait != nil {
+		if status.health, err = wait.Observe(ctx, status.readings, status.health); err != nil {
+			return member.GroupFailure(r, err), nil, nil
+		}
+	}
+	_, _ = output.Write(status.object) // A write error means that the caller has disconnected.
+	return status.outcome, status.health, nil
+}
+
+// mergedStatus is the result of reading an object from all members. If the read has failed, it has only an outcome.
+type mergedStatus struct {
+	outcome  *linkv1.Outcome
+	readings []healthcheck.Reading
+	// object is the least healthy copy. health is that copy's health with the reasons of all members in the same state.
+	object []byte
+	health *clouddriverv1.Health
+}
+
+// checkMembers reads an object with its causes from the members (see verified.go), and holds the read for up to
+// holdTimeout. wait may be nil.
+func (q *Reader) checkMembers(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	holdTimeout time.Duration, wait *supervise.StageWait) mergedStatus {
+	adapt := func(account string, op *linkv1.Operation) *linkv1.Operation {
+		op = q.Checker.WithDiagnosis(account, op)
+		wait.SetNamespace(account, op.GetGet())
+		return op
+	}
+	found, failure, release := q.readMembers(ctx, time.Time{}, r, members, op, adapt,
+		q.readVerifiedMember(ctx, r.Name, members, op))
+	defer release()
+	if failure != nil {
+		return mergedStatus{outcome: failure}
+	}
+	readings, err := q.assessMembers(found)
+	if err != nil {
+		return mergedStatus{outcome: member.GroupFailure(r, err)}
+	}
+	// A hold keeps the members' responses in memory, so leave half of the shared buffer to other reads.
+	if q.BufferedBytes.Load() <= limits.GroupOutputBytes/2 {
+		q.Checker.HoldRead(ctx, op, holdTimeout, readings)
+	}
+	if !slices.ContainsFunc(readings, func(m healthcheck.Reading) bool { return m.IsAssessed() }) {
+		return mergedStatus{outcome: readings[0].Outcome} // The object was deleted from every member during the hold.
+	}
+	readings = slices.DeleteFunc(readings, func(m healthcheck.Reading) bool { return m.IsNotFound() })
+	worst := leastHealthy(readings)
+	merged, err := withMemberAnnotation(worst)
+	if err != nil {
+		return mergedStatus{outcome: member.GroupFailure(r, err)}
+	}
+	health := q.Checker.Report(ctx, &worst)
+	if health != nil {
+		health.Reason = summarizeReasons(worst, readings)
+		health.FailsInMs = healthcheck.MillisUntilFailure(readings...)
+	}
+	return mergedStatus{outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, readings: readings, object: merged,
+		health: health}
+}
+
+// mergeObjects returns the least healthy of the members' objects.
+func (q *Reader) mergeObjects(results []member.Result) ([]byte, error) {
+	readings, err := q.assessMembers(results)
+	if err != nil {
+		return nil, err
+	}
+	return withMemberAnnotation(leastHealthy(readings))
+}
+
+// assessMembers assesses each successful response with the policy of its member.
+func (q *Reader) assessMembers(results []member.Result) ([]healthcheck.Reading, error) {
+	readings := make([]healthcheck.Reading, len(results))
+	for i, a := range results {
+		if readings[i] = q.Checker.Assess(a.Member, a.Outcome, a.Output); !readings[i].IsAssessed() {
+			return nil, fmt.Errorf("%s: %w", a.Member, member.ErrNotAnObject)
+		}
+	}
+	return readings, nil
+}
+
+// leastHealthy returns the first reading in the worst state. A group therefore looks healthy only when all its members
+// are.
+func leastHealthy(readings []healthcheck.Reading) healthcheck.Reading {
+	return slices.MaxFunc(readings, func(a, b healthcheck.Reading) int { return a.Severity() - b.Severity() })
+}
+
+// withMemberAnnotation returns the object of a reading with MemberAnnotation.
+func withMemberAnnotation(r healthcheck.Reading) ([]byte, error) {
+	o, err := plan.Decode(r.Output)
+	if err != nil {
+		return nil, err
+	}
+	if metadata := o.NestedObject("metadata"); metadata != nil {
+		if metadata.NestedObject("annotations") == nil {
+			metadata["annotations"] = map[string]any{}
+		}
+		metadata.NestedObject("annotations")[MemberAnnotation] = r.Account
+	}
+	return plan.EncodeJSON(o)
+}
+
+// summarizeReasons returns the reasons of the members that are in the same state as worst, with one line for each
+// reason. The reason of worst is first, because the log lines belong to that member.
+func summarizeReasons(worst healthcheck.Reading, readings []healthcheck.Reading) string {
+	var members []rollout.Member
+	for _, r := range readings {
+		m := rollout.Member{Name: r.Account, Problem: rollout.Problem{Reason: r.Reason, Summary: r.Summary}}
+		switch {
+		case r.Account == worst.Account:
+			members = slices.Insert(members, 0, m)
+		case r.State == worst.State:
+			members = append(members, m)
+		}
+	}
+	return strings.Join(rollout.LimitReasons(rollout.SummarizeReasons(members), maxStatusReasons), "\n")
+}

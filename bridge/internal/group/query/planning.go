@@ -1,0 +1,133 @@
+package query
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/limits"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+var versionedNamePattern = regexp.MustCompile(`^(.+)-v\d{3,}$`)
+
+// PlanningRead runs a read that Clouddriver makes while the plugin computes the plan
+// for a member. The read normally goes to that member. The lists that a deploy reads are an exception: Clouddriver
+// chooses version numbers from them, so they are merged from all members.
+func (q *Reader) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
+	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
+	r, members, err := q.Directory.Resolve(group)
+	if err == nil && r == nil {
+		err = fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
+	}
+	if err != nil {
+		return nil, call.ReadScopeMember, err
+	}
+	verb, account := journal.VerbOf(planning.GetOperation()), planning.GetMember()
+	deploys := verb == journal.DeployVerb || verb == journal.RunJobVerb
+	// Always merge a list of CustomResourceDefinitions, regardless of the operation. Clouddriver caches that list for
+	// the whole group.
+	isMerged := op.GetList() != nil && deploys || registry.IsCustomKindList(op)
+	// A running rollout plans single members again, and a member that has joined since must not fail those plans.
+	if !isMerged && slices.Contains(members, account) {
+		members = []string{account}
+	}
+	if err := q.Directory.AuthorizeRead(ctx, registry.ActionPlan, op, members...); err != nil {
+		return member.GroupFailure(r, err), call.ReadScopeMember, nil
+	}
+	if isMerged {
+		return q.readMergedWithRetry(ctx, q.Pool.AgentDeadline(r), r, members, op, output), call.ReadScopeMerged, nil
+	}
+	if account == "" {
+		return nil, call.ReadScopeMemberRequired, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
+	}
+	if account == group && deploys {
+		return q.readForNewMember(ctx, r, members, op, output), call.ReadScopeMember, nil
+	}
+	if !slices.Contains(members, account) {
+		return nil, call.ReadScopeMember, fmt.Errorf("account %q is no longer a member of group %s", account, group)
+	}
+	a := member.RetryWhileDisconnected(ctx, q.Pool.AgentDeadline(r), func() member.Result {
+		return q.readWithSharedBuffer(ctx, group, account, op)
+	})
+	if deploys && a.FailedWith("NotFound") {
+		a = q.getLatestVersion(ctx, group, op, a)
+	}
+	if a.Err == nil && a.Truncated {
+		a.Err = member.ErrOutputTooLong
+	}
+	if a.OK() {
+		_, _ = output.Write(a.Output) // A write error means that the caller has disconnected.
+	}
+	return a.Outcome, call.ReadScopeMember, a.Err
+}
+
+// readForNewMember runs a planning read for an imaginary member that has no workloads yet. With the use-source-capacity
+// strategy, Clouddriver overwrites the replicas in the plan of every member that has the workload. Only the plan of
+// this member keeps the manifest's own replicas, which may be a placeholder, for the desired state. The plan never
+// runs.
+func (q *Reader) readForNewMember(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	output io.Writer) *linkv1.Outcome {
+	get := op.GetGet()
+	if ref := (plan.Ref{Kind: get.GetKind(), Name: get.GetName()}); ref.IsController() {
+		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
+			Cause: linkv1.Failure_CAUSE_SERVER, Code: http.StatusNotFound, Reason: "NotFound",
+			Message: ref.String() + " not found",
+		}}}
+	}
+	return q.readMergedWithRetry(ctx, q.Pool.AgentDeadline(r), r, members, op, output)
+}
+
+// readWithSharedBuffer runs a read on one member. The output counts toward limits.GroupOutputBytes, which all
+// concurrent group reads share and which is larger than the limit for one object.
+func (q *Reader) readWithSharedBuffer(ctx context.Context, group, account string, op *linkv1.Operation) member.Result {
+	a := q.Pool.Client(group).RunWithBuffer(ctx, account, op,
+		member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
+	q.BufferedBytes.Add(-int64(len(a.Output)))
+	return a
+}
+
+// getLatestVersion returns the member's own latest version of a versioned workload, after a read of another version
+// failed with NotFound. To preserve a workload's replica count, Clouddriver reads the latest version in the whole
+// group. A member that lacks that version must still keep its own replica count.
+func (q *Reader) getLatestVersion(ctx context.Context, group string, op *linkv1.Operation,
+	notFound member.Result) member.Result {
+	get := op.GetGet()
+	match := versionedNamePattern.FindStringSubmatch(get.GetName())
+	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
+		return notFound
+	}
+	a := q.readWithSharedBuffer(ctx, group, notFound.Member, &linkv1.Operation{Caller: op.GetCaller(),
+		Operation: &linkv1.Operation_List{
+			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
+		}})
+	if !a.OK() || a.Truncated {
+		return a
+	}
+	var list struct{ Items []json.RawMessage }
+	if a.Err = json.Unmarshal(a.Output, &list); a.Err != nil {
+		return a
+	}
+	latest := -1
+	for _, item := range list.Items {
+		o, _ := plan.Decode(item) // An item that is not an object has no version.
+		if name, version, versioned := o.Version(); versioned && name == match[1] && version > latest {
+			latest, a.Output = version, item
+		}
+	}
+	if latest < 0 {
+		return notFound
+	}
+	return a
+}

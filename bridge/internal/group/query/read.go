@@ -1,0 +1,149 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/supervise"
+	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
+	"github.com/fairlead/fairlead/bridge/internal/readiness"
+	"github.com/fairlead/fairlead/internal/limits"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// Reader reads from the members of a group, and merges their responses.
+type Reader struct {
+	Directory    *registry.Directory
+	Pool         *member.Pool
+	Journal      *journal.Journal
+	Supervisor   *supervise.Supervisor
+	Checker      *healthcheck.Checker
+	HealthPolicy readiness.PolicyFunc
+	// Cache lets status reads skip the members that are known to be healthy. It may be nil.
+	Cache Cache
+	// BufferedBytes is the total size of the member responses that are held in memory until they are merged.
+	BufferedBytes atomic.Int64
+}
+
+// Read runs a read-only operation on all members and merges their responses.
+func (q *Reader) Read(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
+	isFromClouddriver bool, output io.Writer) *linkv1.Outcome {
+	if err := q.Directory.AuthorizeRead(ctx, registry.ActionRead, op, members...); err != nil {
+		return member.GroupFailure(r, err)
+	}
+	if isFromClouddriver {
+		members = q.membersForList(ctx, r.Name, members, op.GetList())
+	}
+	return q.readMergedWithRetry(ctx, time.Time{}, r, members, op, output)
+}
+
+// readMergedWithRetry runs a read that is already authorized, and retries disconnected agents until the deadline.
+func (q *Reader) readMergedWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
+	var merge func([]member.Result) ([]byte, error)
+	switch op.GetOperation().(type) {
+	case *linkv1.Operation_Get:
+		merge = q.mergeObjects
+	case *linkv1.Operation_List:
+		merge = q.listMerger(ctx, r)
+	case *linkv1.Operation_Logs:
+		merge = joinLogs
+	case *linkv1.Operation_RolloutHistory:
+		merge, members = commonRevisions, q.membersForRevisionHistory(ctx, r, members, op.GetRolloutHistory())
+	default:
+		return member.FailedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
+	}
+	found, failure, release := q.readMembers(ctx, deadline, r, members, op, nil, sharedResult{})
+	defer release()
+	if failure != nil {
+		return failure
+	}
+	merged, err := merge(found)
+	if err != nil {
+		return member.GroupFailure(r, err)
+	}
+	_, _ = output.Write(merged) // A write error means that the caller has disconnected.
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+}
+
+// readMembers runs a read-only operation on all members, and retries disconnected agents until the deadline. If adapt
+// is not nil, it returns the operation for each member. readMembers returns either at least one successful response or
+// the outcome of the failed read. In both cases, the caller must call release when it no longer needs the responses.
+// The members for which known already stands are not read.
+func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+	op *linkv1.Operation, adapt func(account string, op *linkv1.Operation) *linkv1.Operation, known sharedResult,
+) (found []member.Result, failure *linkv1.Outcome, release func()) {
+	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
+	pipeline, journalErr := q.Journal.LoadPipelineState(ctx, r.Name, "")
+	if op.GetRolloutHistory() == nil {
+		members = journal.WithoutExcluded(members, pipeline.ExcludedMembers)
+	}
+	remaining := members
+	// Ignore a known response from a member that this pipeline excludes.
+	if slices.Contains(members, known.result.Member) {
+		remaining, found = withoutNames(members, known.members), []member.Result{known.result}
+	}
+	results := make([]member.Result, len(remaining))
+	member.ForEach(remaining, func(i int, account string) {
+		memberOp := op
+		if adapt != nil {
+			memberOp = adapt(account, op)
+		}
+		results[i] = member.RetryWhileDisconnected(ctx, deadline, func() member.Result {
+			return q.Pool.Client(r.Name).RunWithBuffer(ctx, account, memberOp,
+				member.NewBuffer(&q.BufferedBytes, limits.GroupOutputBytes))
+		})
+	})
+	var missing []member.Result
+	var problems []string
+	var bufferedBytes int64
+	for _, a := range results {
+		bufferedBytes += int64(len(a.Output))
+		switch {
+		case a.Truncated:
+			problems = append(problems, a.Member+": the responses are too large to merge; query the member account directly")
+		case a.OK():
+			found = append(found, a)
+		case a.IsNotFound():
+			missing = append(missing, a)
+		case a.IsDisconnected() && r.SkipAbsent && journalErr == nil && !pipeline.NotYetHealthy[a.Member]:
+		default:
+			problems = append(problems, a.Member+": "+a.ErrorMessage(nil))
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		failure = member.GroupFailure(r, fmt.Errorf("%d of %d clusters did not respond%s", len(problems), len(members),
+			rollout.FormatList(problems)))
+	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
+		failure = missing[0].Outcome
+	case len(found) == 0:
+		failure = member.GroupFailure(r, errors.New("no member is connected"))
+	}
+	return found, failure, func() { q.BufferedBytes.Add(-bufferedBytes) }
+}
+
+// membersForRevisionHistory returns the members on which to run "rollout history". After an incomplete rollout, these
+// are the members that the rollout changed, because an undo affects only them. Otherwise, it returns all members.
+func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
+	op *linkv1.RolloutHistory) []string {
+	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
+	history, err := q.Journal.ObjectHistory(ctx, r.Name, members, key)
+	changes := journal.UndoableChanges(history, members, key)
+	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
+	if err != nil || len(changed) == 0 {
+		return members
+	}
+	return changed
+}

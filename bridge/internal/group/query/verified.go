@@ -1,0 +1,153 @@
+package query
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file finds the members that a poll of Orca or Deck does not have to read.
+//
+// A member is verified if the group's last rollout of the object found it healthy, its agent is connected, and its
+// cached copy still has that rollout's fingerprint and is healthy. The cache can therefore only confirm the result of a
+// live read. It never makes a member healthy by itself. Every other member is read live, and so is one verified member.
+
+const (
+	// VerifiedRolloutTTL is how long after the end of a rollout a pipeline may rely on its health checks. Reads outside
+	// a pipeline only display a status, so they have no such limit.
+	VerifiedRolloutTTL = time.Minute
+	// verificationTimeout limits the database queries of one read. After that time, every member is read live.
+	verificationTimeout = 5 * time.Second
+)
+
+// Cache gives access to the members' cached objects.
+type Cache interface {
+	// IsCurrent reports whether an account has a connected agent that, as far as is known, keeps its rows of a type up
+	// to date.
+	IsCurrent(account string, t cats.Type) bool
+	// ReadRows calls found with the body of an object's row in each of the accounts that has such a row.
+	ReadRows(ctx context.Context, accounts []string, key cats.Key, found func(account string, body []byte)) error
+}
+
+// verifiedMembers returns the members in which an object is known to be healthy, in the order of members. It returns
+// none if the journal or the cache cannot be read.
+func (q *Reader) verifiedMembers(ctx context.Context, group string, members []string, ref plan.Ref) []string {
+	if q.Cache == nil || len(members) <= 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, verificationTimeout)
+	defer cancel()
+	fingerprints, kind := q.healthyFingerprints(ctx, group, ref), cats.Type(plan.NormalizeKind(ref.Kind))
+	verified := slices.DeleteFunc(slices.Clone(members), func(account string) bool {
+		return fingerprints[account] == nil || !q.Cache.IsCurrent(account, kind)
+	})
+	// Built-in kinds other than workloads, such as ConfigMaps, have no health that could differ between members.
+	if len(verified) == 0 || ref.IsNativeKind() && !ref.IsWorkload() {
+		return verified
+	}
+	confirmed, decoder := map[string]bool{}, &plan.SharedDecoder{}
+	if err := q.Cache.ReadRows(ctx, verified, cats.Key{Type: kind, Scope: ref.Namespace, Name: ref.Name},
+		func(account string, body []byte) {
+			row, _ := decoder.Decode(body) // An invalid row has no object.
+			confirmed[account] = q.isHealthyRow(account, row, fingerprints[account])
+		},
+	); err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(verified, func(account string) bool { return !confirmed[account] })
+}
+
+// healthyFingerprints returns an object's fingerprint in each member in which the group's last rollout of the object
+// found it healthy. It returns none unless that rollout has succeeded.
+func (q *Reader) healthyFingerprints(ctx context.Context, group string, ref plan.Ref) map[string]*plan.Fingerprint {
+	rows, err := q.Journal.RolloutsOfObject(ctx, group, ref.Key(), 1)
+	if err != nil || len(rows) == 0 || !rollout.Outcome(rows[0].State).Succeeded() ||
+		call.CallerOf(ctx).Execution != "" && rows[0].HeartbeatAge > VerifiedRolloutTTL {
+		return nil
+	}
+	r, err := q.Journal.DecodeRecord(ctx, rows[0])
+	if err != nil {
+		return nil
+	}
+	fingerprints := map[string]*plan.Fingerprint{}
+	for _, m := range r.State.Members {
+		if t, tracked := r.Detail.Members[m.Name].FindObject(ref.Key()); tracked && m.Phase == rollout.Healthy {
+			fingerprints[m.Name] = t.FingerprintAfter
+		}
+	}
+	return fingerprints
+}
+
+// isHealthyRow reports whether a member's cache row has a healthy object with the given fingerprint.
+func (q *Reader) isHealthyRow(account string, row plan.Object, want *plan.Fingerprint) bool {
+	object := row.NestedObject("attributes", "manifest")
+	if object == nil {
+		return false
+	}
+	got := object.ContentFingerprint()
+	return want.Matches(got) && want.Replicas == got.Replicas &&
+		q.HealthPolicy.For(account).Assess(object, nil).State == health.Healthy
+}
+
+// readVerifiedMember reads an object from the first verified member. If it is healthy there, readVerifiedMember returns
+// the response for all verified members. Otherwise, the cache is in doubt, and the caller must read every member.
+func (q *Reader) readVerifiedMember(ctx context.Context, group string, members []string,
+	op *linkv1.Operation) sharedResult {
+	get := op.GetGet()
+	verified := q.verifiedMembers(ctx, group, members,
+		plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()})
+	if len(verified) == 0 {
+		return sharedResult{}
+	}
+	a := q.Pool.Client(group).Read(ctx, verified[0], q.Checker.WithDiagnosis(verified[0], op))
+	if !a.OK() || a.Truncated {
+		return sharedResult{}
+	}
+	if r := q.Checker.Assess(a.Member, a.Outcome, a.Output); !r.IsAssessed() || r.State != health.Healthy {
+		return sharedResult{}
+	}
+	return sharedResult{result: a, members: verified}
+}
+
+// sharedResult is the successful response of one member that stands for several members. The zero value stands for
+// none.
+type sharedResult struct {
+	result  member.Result
+	members []string
+}
+
+// objectEventsPattern matches the field selector with which Clouddriver lists the events of one object.
+var objectEventsPattern = regexp.MustCompile(`^involvedObject\.name=([^,]+),involvedObject\.kind=([^,]+)$`)
+
+// membersForList returns the members on which to run a list. Deck polls an object together with its events. Those come
+// from the same members as the object's status: one verified member, and all members that are not verified.
+func (q *Reader) membersForList(ctx context.Context, group string, members []string, list *linkv1.List) []string {
+	match := objectEventsPattern.FindStringSubmatch(list.GetFieldSelector())
+	if match == nil || len(list.GetKinds()) != 1 || plan.NormalizeKind(list.GetKinds()[0]) != "event" {
+		return members
+	}
+	verified := q.verifiedMembers(ctx, group, members,
+		plan.Ref{Kind: match[2], Namespace: list.GetNamespace(), Name: match[1]})
+	if len(verified) == 0 {
+		return members
+	}
+	return withoutNames(members, verified[1:])
+}
+
+// withoutNames returns the names that are not in omitted.
+func withoutNames(names, omitted []string) []string {
+	isOmitted := make(map[string]bool, len(omitted))
+	for _, name := range omitted {
+		isOmitted[name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isOmitted[name] })
+}

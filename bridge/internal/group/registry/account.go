@@ -1,0 +1,97 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/accountname"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
+func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+	members := MembersOf(r, all)
+	nameTaken := slices.ContainsFunc(all, func(a call.Account) bool {
+		return accountname.Conflict(a.Declaration.GetName(), r.Name)
+	})
+	permissions, usable := commonPermissions(members)
+	allowed, emptyScope := commonScope(members)
+	switch {
+	case nameTaken:
+		return account, "an account has the same name; rename the group (accounts.groups)"
+	case len(members) == 0:
+		return account, "no account matches " + r.DescribeSelector()
+	case !usable:
+		return account, "no role has permission to use all member accounts; give the accounts a common role"
+	case emptyScope != "":
+		return account, emptyScope
+	}
+	return call.Account{
+		Declaration: &linkv1.Account{
+			Name:            r.Name,
+			Environment:     commonSetting(members, (*linkv1.Account).GetEnvironment),
+			AccountType:     commonSetting(members, (*linkv1.Account).GetAccountType),
+			NamingStrategy:  commonSetting(members, (*linkv1.Account).GetNamingStrategy),
+			Permissions:     permissions,
+			Namespaces:      allowed.namespaces,
+			OmitNamespaces:  allowed.omitNamespaces,
+			Kinds:           allowed.kinds,
+			OmitKinds:       allowed.omitKinds,
+			CustomResources: declaredCustomResources(members),
+		},
+		ClusterInfo: mergeClusterInfo(members, allowed),
+		IsGroup:     true,
+	}, ""
+}
+
+// commonSetting returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
+// Clouddriver's default. members must not be empty.
+func commonSetting(members []call.Account, setting func(*linkv1.Account) string) string {
+	value := setting(members[0].Declaration)
+	if slices.ContainsFunc(members, func(m call.Account) bool { return setting(m.Declaration) != value }) {
+		return ""
+	}
+	return value
+}
+
+// declaredCustomResources returns the custom resources that the members declare. For each kind, the first declaration
+// wins.
+func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
+	return mergeCustomResources(members, func(a call.Account) []*linkv1.CustomResource {
+		return a.Declaration.GetCustomResources()
+	})
+}
+
+// mergeClusterInfo returns the cluster information of a group. It contains every allowed namespace and every custom
+// resource that any member has.
+func mergeClusterInfo(members []call.Account, allowed scope) *linkv1.Facts {
+	namespaces := map[string]bool{}
+	for _, m := range members {
+		for _, name := range m.ClusterInfo.GetNamespaces() {
+			namespaces[name] = true
+		}
+	}
+	maps.DeleteFunc(namespaces, func(name string, _ bool) bool { return !allowed.allowsNamespace(name) })
+	return &linkv1.Facts{
+		Namespaces: slices.Sorted(maps.Keys(namespaces)),
+		CustomResources: mergeCustomResources(members,
+			func(a call.Account) []*linkv1.CustomResource { return a.ClusterInfo.GetCustomResources() }),
+	}
+}
+
+func mergeCustomResources(members []call.Account,
+	resourcesOf func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
+	seen := map[string]bool{}
+	for _, m := range members {
+		for _, r := range resourcesOf(m) {
+			if kind := strings.ToLower(r.GetKubernetesKind()); !seen[kind] {
+				seen[kind] = true
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,35 @@
+package registry
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+func TestGroupAccount_InheritsUnanimousSettings(t *testing.T) {
+	type settings struct{ environment, accountType, namingStrategy string }
+	prod := settings{"prod", "main", "kubernetesAnnotations"}
+	for name, c := range map[string]struct {
+		members []settings
+		want    settings
+	}{
+		"all agree":       {[]settings{prod, prod}, prod},
+		"one differs":     {[]settings{prod, {"test", "main", "custom"}, prod}, settings{accountType: "main"}},
+		"first has none":  {[]settings{{}, prod}, settings{}},
+		"second has none": {[]settings{prod, {}}, settings{}},
+	} {
+		var members []call.Account
+		for _, s := range c.members {
+			members = append(members, call.Account{Declaration: &linkv1.Account{Name: "shop",
+				Environment: s.environment, AccountType: s.accountType, NamingStrategy: s.namingStrategy}})
+		}
+		account, problem := groupAccount(&groupspec.Spec{Name: "shops", Accounts: []string{"*"}}, members)
+		d := account.Declaration
+		got := settings{d.GetEnvironment(), d.GetAccountType(), d.GetNamingStrategy()}
+		if got != c.want || problem != "" {
+			t.Errorf("%s: got %+v and problem %q, want %+v", name, got, problem, c.want)
+		}
+	}
+}

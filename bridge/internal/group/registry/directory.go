@@ -1,0 +1,161 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+)
+
+// Directory knows the groups and their current members. As a call.Accounts, it lists each group as an account.
+type Directory struct {
+	// Accounts provides the ordinary accounts.
+	call.Accounts
+
+	// Specs returns the specs of all groups. The caller must trigger Accounts.Changed whenever the specs change.
+	Specs func() []groupspec.Spec
+	// IsBuiltInName reports whether a group's name belongs to one of Clouddriver's built-in accounts. It may be nil.
+	IsBuiltInName func(name string) bool
+}
+
+// Errors for a group or a member that does not exist.
+var (
+	ErrNoGroup  = errors.New("no such group")
+	ErrNoMember = errors.New("not a member of group")
+)
+
+// List implements call.Accounts.
+func (d *Directory) List() ([]call.Account, bool) {
+	all, complete := d.Accounts.List()
+	listed := append(slices.Clone(all), d.groupAccounts(all)...)
+	slices.SortFunc(listed, func(a, b call.Account) int {
+		return strings.Compare(a.Declaration.GetName(), b.Declaration.GetName())
+	})
+	return listed, complete
+}
+
+// GroupAccounts returns only the accounts that represent groups.
+func (d *Directory) GroupAccounts() []call.Account {
+	all, _ := d.Accounts.List()
+	return d.groupAccounts(all)
+}
+
+func (d *Directory) groupAccounts(all []call.Account) (groups []call.Account) {
+	for _, r := range d.Specs() {
+		if account, problem := d.visibleAccount(&r, all); problem == "" {
+			groups = append(groups, account)
+		}
+	}
+	return groups
+}
+
+// AccountNames returns the name of each account.
+func AccountNames(members []call.Account) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Declaration.GetName())
+	}
+	return names
+}
+
+// Find implements call.Accounts.
+func (d *Directory) Find(ctx context.Context, name string) (call.Account, bool) {
+	if r := d.FindSpec(name); r != nil {
+		all, _ := d.Accounts.List()
+		if account, problem := d.visibleAccount(r, all); problem == "" {
+			return account, true
+		}
+	}
+	return d.Accounts.Find(ctx, name)
+}
+
+// FindSpec returns a copy of the spec of a group, or nil.
+func (d *Directory) FindSpec(name string) *groupspec.Spec {
+	specs := d.Specs()
+	for i := range specs {
+		if specs[i].Name == name {
+			return new(specs[i])
+		}
+	}
+	return nil
+}
+
+// RequireMembers returns the spec and all members of a group, which may be hidden from Clouddriver. It returns an error
+// unless the given accounts are among the members.
+func (d *Directory) RequireMembers(name string, accounts []string) (*groupspec.Spec, []string, error) {
+	spec := d.FindSpec(name)
+	if spec == nil {
+		return nil, nil, fmt.Errorf("group %q: %w", name, ErrNoGroup)
+	}
+	all, complete := d.Accounts.List()
+	if !complete {
+		return nil, nil, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
+	}
+	members := AccountNames(MembersOf(spec, all))
+	for _, account := range accounts {
+		if !slices.Contains(members, account) {
+			return nil, nil, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
+		}
+	}
+	return spec, members, nil
+}
+
+// MembersOf returns the accounts that a group selects.
+func MembersOf(r *groupspec.Spec, all []call.Account) (members []call.Account) {
+	for i := range all {
+		if IsMember(r, &all[i]) {
+			members = append(members, all[i])
+		}
+	}
+	return members
+}
+
+// IsMember reports whether a group selects an account.
+func IsMember(r *groupspec.Spec, a *call.Account) bool {
+	return r.Selects(a.Declaration.GetName(), a.Declaration.GetZone(), a.Labels)
+}
+
+// visibleAccount is like groupAccount, but also hides a group whose name belongs to a built-in account.
+func (d *Directory) visibleAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+	if d.IsBuiltInName != nil && d.IsBuiltInName(r.Name) {
+		return account, "a built-in account has the same name; rename the group"
+	}
+	return groupAccount(r, all)
+}
+
+// Resolve returns the spec and the members of the named group. The spec is nil if there is no such group or the
+// group is hidden from Clouddriver.
+func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, err error) {
+	if r = d.FindSpec(name); r == nil {
+		return nil, nil, nil
+	}
+	all, complete := d.Accounts.List()
+	if !complete {
+		// Fail instead of returning a partial member list, which would be mistaken for the whole group.
+		return nil, nil, call.NotStarted(fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name))
+	}
+	if _, problem := d.visibleAccount(r, all); problem != "" {
+		return nil, nil, nil
+	}
+	return r, AccountNames(MembersOf(r, all)), nil
+}
+
+// LookupFor returns the current values of a member. An account that no longer exists has no labels.
+func (d *Directory) LookupFor(ctx context.Context, spec *groupspec.Spec, member string) substitution.Lookup {
+	account, _ := d.Accounts.Find(ctx, member)
+	return substitution.ForMember(spec, member, account.Labels)
+}
+
+// memberLabels returns the labels of each member of a group.
+func (d *Directory) memberLabels(spec *groupspec.Spec) map[string]map[string]string {
+	all, _ := d.Accounts.List()
+	labels := map[string]map[string]string{}
+	for _, m := range MembersOf(spec, all) {
+		labels[m.Declaration.GetName()] = m.Labels
+	}
+	return labels
+}

@@ -1,0 +1,93 @@
+package registry
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+)
+
+// Inspector describes groups for the admin API.
+type Inspector struct{ Directory *Directory }
+
+// State lists the current members of a group, and whether Clouddriver can see the group.
+type State struct {
+	Name string
+	// Waves lists the members in rollout order. WaveSettings has the settings of each of these waves.
+	Waves        [][]string
+	WaveSettings []groupspec.Wave
+	// WaveProblem is why rollouts are rejected: the selectors of the waves or overrides do not fit the current members,
+	// or the members have no common role.
+	WaveProblem string
+	// HiddenReason is why the group is hidden from Clouddriver. It is empty if the group is visible.
+	HiddenReason string
+}
+
+// maxListedOverrides limits the unmatched overrides that one error names.
+const maxListedOverrides = 5
+
+// States returns the state of every group.
+func (in Inspector) States() (states []State) {
+	specs := in.Directory.Specs()
+	if len(specs) == 0 {
+		return nil
+	}
+	all, complete := in.Directory.Accounts.List()
+	for _, r := range specs {
+		_, problem := in.Directory.visibleAccount(&r, all)
+		if !complete {
+			problem = "" // Report no problem yet, because accounts that are still loading may be members.
+		}
+		state := State{Name: r.Name, HiddenReason: problem}
+		state.setWaves(&r, MembersOf(&r, all), complete)
+		states = append(states, state)
+	}
+	return states
+}
+
+// Problems returns a message for each group that is hidden from Clouddriver.
+func (in Inspector) Problems() (problems []string) {
+	for _, s := range in.States() {
+		if s.HiddenReason != "" {
+			problems = append(problems, fmt.Sprintf("group %q: %s", s.Name, s.HiddenReason))
+		}
+	}
+	return problems
+}
+
+// AssignWaves matches the wave selectors of a group against its members. It also returns an error if the selector of an
+// override matches no member, because the members that it was meant for would get the wrong values.
+func AssignWaves(spec *groupspec.Spec, members []call.Account) (groupspec.WaveAssignment, error) {
+	labelsByMember := make(map[string]map[string]string, len(members))
+	for _, m := range members {
+		labelsByMember[m.Declaration.GetName()] = m.Labels
+	}
+	assignment, err := spec.AssignWaves(labelsByMember)
+	if unmatched := spec.UnmatchedOverrides(labelsByMember); err == nil && len(unmatched) > 0 {
+		err = errors.New(strings.Join(rollout.LimitReasons(unmatched, maxListedOverrides), "; "))
+	}
+	return assignment, err
+}
+
+// setWaves sets the waves that a rollout to all members would have, or the problem that would reject the rollout.
+func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsLoaded bool) {
+	assignment, err := AssignWaves(spec, members)
+	switch {
+	case !accountsLoaded || len(members) == 0:
+	case err != nil:
+		s.WaveProblem = err.Error()
+	default:
+		s.WaveProblem = permissionProblem(members)
+	}
+	for _, wave := range assignment.Split(AccountNames(members)) {
+		if len(s.Waves) == 0 {
+			wave.Soak += spec.DefaultSoak(wave.Wave)
+		}
+		if len(wave.Members) > 0 {
+			s.Waves, s.WaveSettings = append(s.Waves, wave.Members), append(s.WaveSettings, wave.Wave)
+		}
+	}
+}

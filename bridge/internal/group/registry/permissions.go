@@ -1,0 +1,39 @@
+package registry
+
+import (
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/permission"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// permissionProblem returns why no role can run a stage on a visible group with these members, or "".
+func permissionProblem(members []call.Account) string {
+	permissions, _ := commonPermissions(members)
+	for _, name := range []string{permission.Write, permission.Read} {
+		if len(permissions) > 0 && permissions[name] == nil {
+			return "no role has " + name + " permission on every member, so Spinnaker denies stages to all users " +
+				"except its administrators; give the members a common " + name + " role"
+		}
+	}
+	return ""
+}
+
+// commonPermissions returns the intersection of the members' permissions. A role has a permission on the group only if
+// it has that permission on every member. The permissions are nil if all members are unrestricted.
+//
+// usable is false if no role has any permission. Such a group must be hidden from Clouddriver, which treats empty
+// permissions as unrestricted.
+func commonPermissions(members []call.Account) (permissions map[string]*linkv1.Roles, usable bool) {
+	common := permission.Set{Unrestricted: true}
+	for _, m := range members {
+		common = common.Intersect(permission.FromAccount(m.Declaration))
+	}
+	if common.Unrestricted {
+		return nil, true
+	}
+	permissions = map[string]*linkv1.Roles{}
+	for authorization, roles := range common.Roles {
+		permissions[authorization] = &linkv1.Roles{Roles: roles}
+	}
+	return permissions, len(permissions) > 0
+}

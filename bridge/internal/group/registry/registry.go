@@ -1,0 +1,175 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/accountname"
+)
+
+// maxDynamicGroups limits the number of groups that are created at run time, because each group adds an account to
+// Clouddriver.
+const maxDynamicGroups = 200
+
+// ErrDefinedInConfig means that a group can be changed only in the configuration file. ErrNoDynamicGroup means that no
+// group with that name was created at run time.
+var (
+	ErrDefinedInConfig = errors.New("defined in the bridge configuration (accounts.groups); change it there")
+	ErrNoDynamicGroup  = errors.New("no such group; run \"fairlead group list\" to see all groups")
+	// ErrInvalidDefinition means that a group definition is invalid or exceeds a limit.
+	ErrInvalidDefinition = errors.New("nothing was changed")
+	// ErrUnreadableDefinition means that a newer bridge has stored settings that this version does not support.
+	ErrUnreadableDefinition = errors.New("this bridge cannot parse the stored definition; upgrade the bridge")
+)
+
+// SpecStore persists the groups created at run time. It is implemented by store.Store.
+type SpecStore interface {
+	Groups(ctx context.Context) ([]store.Group, error)
+	CreateGroup(ctx context.Context, g store.Group) error
+	UpdateGroup(ctx context.Context, g store.Group, previous string) error
+	DeleteGroup(ctx context.Context, name, previous string) error
+	FindAccountName(ctx context.Context, name string) (string, error)
+	FindGroupName(ctx context.Context, name string) (string, error)
+}
+
+// Authorizer returns an error unless the caller may manage a group with the given definition.
+type Authorizer func(groupspec.Spec) error
+
+// Registry holds the group definitions from the configuration and the dynamic groups created at run time. If both
+// define a name, the configuration wins. A dynamic group reaches all bridges that share a database within seconds.
+type Registry struct {
+	// CheckBuiltInName returns the reason to reject a new group because of a built-in account, or "". It may be nil.
+	CheckBuiltInName func(ctx context.Context, name string) (reason string, err error)
+
+	store SpecStore
+	// configuredSpecs returns the groups in the current configuration. parseDefinition parses a definition in the
+	// configuration's format.
+	configuredSpecs func() []groupspec.Spec
+	parseDefinition func(definition string) (groupspec.Spec, error)
+	onChange        func()
+	log             *slog.Logger
+
+	refreshMu sync.Mutex // serializes Refresh, so that an older result cannot replace a newer one
+
+	mu           sync.Mutex
+	dynamicRows  []store.Group
+	dynamicSpecs []groupspec.Spec
+}
+
+// New returns a Registry. onChange is called when the dynamic groups change.
+func New(s SpecStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
+	onChange func(), log *slog.Logger) *Registry {
+	return &Registry{store: s, configuredSpecs: configured, parseDefinition: parse, onChange: onChange, log: log}
+}
+
+// Specs returns the specs of all groups that are in effect.
+func (r *Registry) Specs() []groupspec.Spec {
+	configured := r.configuredSpecs()
+	all := slices.Clone(configured)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, spec := range r.dynamicSpecs {
+		if !containsName(configured, spec.Name) {
+			all = append(all, spec)
+		}
+	}
+	return all
+}
+
+// Find returns the group that has exactly the given name.
+func (r *Registry) Find(name string) (groupspec.Spec, bool) {
+	for _, spec := range r.Specs() {
+		if spec.Name == name {
+			return spec, true
+		}
+	}
+	return groupspec.Spec{}, false
+}
+
+// containsName reports whether any of the specs has the name, ignoring case.
+func containsName(specs []groupspec.Spec, name string) bool {
+	return slices.ContainsFunc(specs, func(r groupspec.Spec) bool { return accountname.Conflict(r.Name, name) })
+}
+
+// Refresh reloads the dynamic groups from the database.
+func (r *Registry) Refresh(ctx context.Context) error {
+	r.refreshMu.Lock()
+	defer r.refreshMu.Unlock()
+	rows, err := r.store.Groups(ctx)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	same := slices.Equal(rows, r.dynamicRows)
+	r.mu.Unlock()
+	if same {
+		return nil
+	}
+	var specs []groupspec.Spec
+	for _, row := range rows {
+		spec, err := r.parseDefinition(row.Definition)
+		if err != nil { // A newer bridge may have stored keys that this version does not support.
+			r.log.Warn("skipping a group whose definition this bridge cannot parse", "group", row.Name,
+				"error", err.Error())
+			continue
+		}
+		specs = append(specs, spec)
+	}
+	r.mu.Lock()
+	r.dynamicRows, r.dynamicSpecs = rows, specs
+	r.mu.Unlock()
+	r.onChange()
+	return nil
+}
+
+// FindDynamic returns the row of a dynamic group. It returns false if there is no such group or the configuration
+// defines the name.
+func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
+	if containsName(r.configuredSpecs(), name) {
+		return row, false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.dynamicRows, func(g store.Group) bool { return g.Name == name })
+	if i < 0 {
+		return row, false
+	}
+	return r.dynamicRows[i], true
+}
+
+// specForAuthorization returns the spec that a caller must be authorized for to change a stored group. If this bridge
+// cannot parse the definition, it returns a spec that selects all accounts, because the group may include any account.
+func (r *Registry) specForAuthorization(row store.Group) groupspec.Spec {
+	spec, err := r.parseDefinition(row.Definition)
+	if err != nil {
+		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
+	}
+	return spec
+}
+
+// Delete deletes a dynamic group, but not its member accounts. authorize must accept the group's definition.
+func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
+	if containsName(r.configuredSpecs(), name) {
+		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)
+	}
+	if err := r.Refresh(ctx); err != nil {
+		return err
+	}
+	current, found := r.FindDynamic(name)
+	if !found {
+		return fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
+	}
+	if err := authorize(r.specForAuthorization(current)); err != nil {
+		return err
+	}
+	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {
+		return err
+	}
+	return r.Refresh(ctx)
+}

@@ -1,0 +1,84 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file hides groups and rollouts from the users of the admin API who see only some accounts. Each is shown whole
+// or not at all, because its reasons, diffs and counts describe all of its members.
+
+// Visibility reports whether a user sees an account. It is nil for a user who sees all accounts.
+type Visibility func(account string) bool
+
+// Visibilities reports for each group whether it is visible to a user who sees the accounts that canView accepts.
+func (d *Directory) Visibilities(canView func(account string) bool) map[string]bool {
+	all, _ := d.Accounts.List()
+	visibilities := map[string]bool{}
+	for _, spec := range d.Specs() {
+		visibilities[spec.Name] = isGroupVisible(&spec, all, canView)
+	}
+	return visibilities
+}
+
+// IsVisible reports whether the caller can see a group with the given definition.
+func (d *Directory) IsVisible(canView Visibility, spec *groupspec.Spec) bool {
+	if canView == nil {
+		return true
+	}
+	all, _ := d.Accounts.List()
+	return isGroupVisible(spec, all, canView)
+}
+
+// isGroupVisible reports whether the user's patterns cover a group, or the group has members and neither selects nor
+// names a hidden account.
+func isGroupVisible(spec *groupspec.Spec, all []call.Account, canView func(string) bool) bool {
+	names := append([]string{spec.Name}, spec.Accounts...)
+	isCovered := len(spec.Accounts) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !canView(name) })
+	if isCovered {
+		return true
+	}
+	names = append(names, spec.Except...)
+	for _, wave := range spec.Waves {
+		if wave.Selector != nil {
+			names = append(names, wave.Selector.Accounts...)
+		}
+	}
+	for _, override := range spec.Overrides {
+		names = append(names, override.Accounts...)
+	}
+	hasMembers := false
+	for i := range all {
+		name, isSelected := all[i].Declaration.GetName(), IsMember(spec, &all[i])
+		if (isSelected || slices.Contains(names, name)) && !canView(name) {
+			return false
+		}
+		hasMembers = hasMembers || isSelected
+	}
+	return hasMembers
+}
+
+// CanViewMembers reports whether the caller sees every account that a rollout included. The group's current members
+// can differ.
+func CanViewMembers(canView Visibility, members []rollout.Member) bool {
+	return canView == nil ||
+		len(members) > 0 && !slices.ContainsFunc(members, func(m rollout.Member) bool { return !canView(m.Name) })
+}
+
+// VisibleGroups returns the groups whose rollouts the caller can see, or nil if the caller sees everything.
+func (d *Directory) VisibleGroups(canView Visibility) *store.AccountSet {
+	if canView == nil {
+		return nil
+	}
+	set := &store.AccountSet{}
+	for name, isVisible := range d.Visibilities(canView) {
+		if isVisible {
+			set.Names = append(set.Names, name)
+		}
+	}
+	return set
+}

@@ -1,0 +1,213 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/proto/link"
+)
+
+// This file deletes an object that a rollout created, and then each of its dependents.
+
+// deletion is one attempt to delete the root of a cascade and its dependents.
+type deletion struct {
+	restorer *memberRestorer
+	change   rollback.Change
+	cascade  *rollback.Cascade
+	// implicit lists the dependents that Kubernetes deletes with the root.
+	implicit []rollback.Dependent
+	// isForbidden is the set of inert kinds that the agent may not delete.
+	isForbidden map[string]bool
+	// objection, if set, is why no dependent is deleted.
+	objection string
+	// note is the reason in the root's result. It names dependents that stay and cannot be listed.
+	note string
+}
+
+func (r *memberRestorer) newDeletion(c rollback.Change, live plan.Object) *deletion {
+	return &deletion{restorer: r, change: c, cascade: c.NewCascade(live), isForbidden: map[string]bool{}}
+}
+
+// checkAgent returns a decision with a reason unless all agents of the member delete with preconditions.
+func (r *memberRestorer) checkAgent(ctx context.Context) rollback.Decision {
+	for deadline := time.Now().Add(member.ReconnectTimeout); ; {
+		switch levels := r.Pool.AgentCapabilities(r.result.Name); {
+		case len(levels) > 0 && slices.Min(levels) >= link.DeletePreconditions:
+			return rollback.Decision{}
+		case len(levels) > 0:
+			return rollback.KeepUnverified("agents before 0.3.0 cannot delete it safely; upgrade the agent")
+		case time.Now().After(deadline) || backoff.Sleep(ctx, member.RetryInterval) != nil:
+			return rollback.KeepUnverified("the agent is not connected")
+		}
+	}
+}
+
+// check returns a decision with a reason unless the live root and its dependents are shown to be safe to delete.
+func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result) {
+	r := d.restorer
+	if kept := r.checkAgent(ctx); kept.Reason != "" {
+		return kept, member.Success(r.result.Name)
+	}
+	for _, q := range rollback.DependentQueries(d.cascade.Root) {
+		dependents, result := d.listDependents(ctx, q, false)
+		if !result.OK() {
+			return r.keepAfterFailure(ctx, "cannot list its "+q.Kind+" dependents", result)
+		}
+		for _, o := range dependents {
+			if o.KeepsRoot {
+				return rollback.Keep(o.Ref.String() + " depends on it and " + o.Objection), result
+			}
+		}
+		if q.IsImplicit {
+			d.implicit = append(d.implicit, dependents...)
+		} else if len(dependents) > 0 && dependents[0].Objection == "" {
+			// Verify the permission now, because the pods would otherwise keep running without their controller.
+			switch result := r.sendWrite(ctx, dependents[0].DeleteOperation(false), true); {
+			case q.IsInert && result.FailedWith("Forbidden"):
+				d.isForbidden[q.Kind] = true
+			case !result.OK() && !result.FailedWith("Conflict"):
+				return r.keepAfterFailure(ctx, "cannot delete its "+q.Kind+" dependents", result)
+			}
+		}
+	}
+	return r.checkUsers(ctx, d.change, d.cascade.Root)
+}
+
+// checkAdoption returns the given decision and result, unless they keep a workload that has both adopted and new
+// dependents. Such a workload has changed what ran before the rollout, so its member must not count as restored.
+func (d *deletion) checkAdoption(ctx context.Context, decision rollback.Decision,
+	result member.Result) (rollback.Decision, member.Result) {
+	if !result.OK() || decision.State != rollback.Kept || decision.IsUnverified || !d.change.Ref.IsController() {
+		return decision, result
+	}
+	hasAdopted, hasNew := false, false
+	for _, q := range rollback.DependentQueries(d.cascade.Root) {
+		dependents, listed := d.listDependents(ctx, q, false)
+		if !listed.OK() {
+			return d.restorer.keepAfterFailure(ctx, "cannot list its "+q.Kind+" dependents", listed)
+		}
+		for _, o := range dependents {
+			hasAdopted, hasNew = hasAdopted || o.IsAdopted, hasNew || !o.IsAdopted
+		}
+	}
+	if hasAdopted && hasNew {
+		decision.NeedsDeploy = true
+		decision.Reason += "; it may still run the rollout's version"
+	}
+	return decision, result
+}
+
+func (d *deletion) listDependents(ctx context.Context, q rollback.Query,
+	isRootDeleted bool) (dependents []rollback.Dependent, result member.Result) {
+	r := d.restorer
+	result = r.client.VisitObjects(ctx, r.result.Name, d.change.Ref.Namespace, q, func(o plan.Object) {
+		dependent, found := d.cascade.Add(o, isRootDeleted)
+		if found && !(r.DryRun && r.stateOf(dependent.Ref) == rollback.Removed) {
+			dependents = append(dependents, dependent)
+		}
+	})
+	// The ControllerRevisions of a workload are never ignored, because they can show that it adopted older pods.
+	if q.IsInert && !d.change.RunsPods() && result.FailedWith("Forbidden") {
+		d.note = "its " + q.Kind + " dependents are kept, because the agent may not list them; update its RBAC rules"
+		return nil, member.Success(r.result.Name)
+	}
+	return dependents, result
+}
+
+// deleteRoot deletes the live root. It waits until the root is gone, so that its controller creates nothing more.
+func (d *deletion) deleteRoot(ctx context.Context) member.Result {
+	r := d.restorer
+	wait := !d.change.Ref.HasKind("pod") || !d.change.IsCreation()
+	result := r.sendWrite(ctx, rollback.IdentityOf(d.cascade.Root).DeleteOperation(wait), r.DryRun)
+	if result.OK() {
+		for _, o := range d.implicit {
+			d.record(o)
+		}
+	}
+	return result
+}
+
+// deleteDependents deletes the dependents of a deleted root, and records those that stay. It lists each kind after
+// deleting the owners, so that it also finds what they created last.
+func (d *deletion) deleteDependents(ctx context.Context) member.Result {
+	for _, q := range rollback.DependentQueries(d.cascade.Root) {
+		if q.IsImplicit {
+			continue
+		}
+		result := d.deleteMatches(ctx, q)
+		for attempt := 1; result.FailedWith("Conflict") && attempt < maxRestoreAttempts; attempt++ {
+			result = d.deleteMatches(ctx, q)
+		}
+		if !result.OK() {
+			return member.Result{Err: fmt.Errorf("the rollout's version is deleted, but its %s dependents may remain: %s",
+				q.Kind, result.ToProblem(nil, d.change.MayTouchSecret()).Reason)}
+		}
+	}
+	return member.Success(d.restorer.result.Name)
+}
+
+// deleteMatches deletes the dependents that match a query. It returns a conflict only after it has tried all of them.
+func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.Result {
+	const forbidden = "needs a delete permission that the agent lacks; update its RBAC rules"
+	dependents, last := d.listDependents(ctx, q, true)
+	if !last.OK() {
+		return last
+	}
+	for _, o := range dependents {
+		switch {
+		case o.Objection != "":
+		case d.objection != "":
+			o.Objection = d.objection
+		case d.isForbidden[q.Kind]:
+			o.Objection = forbidden
+		case !d.restorer.DryRun:
+			switch result := d.restorer.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController())); {
+			case result.FailedWith("Conflict"):
+				last = result
+				continue
+			case q.IsInert && result.FailedWith("Forbidden"):
+				o.Objection = forbidden
+			case !result.OK():
+				return result
+			}
+		}
+		if o.Objection != "" {
+			d.cascade.Exclude(o)
+		}
+		d.record(o)
+	}
+	return last
+}
+
+func (d *deletion) record(o rollback.Dependent) {
+	result := rollback.ObjectResult{Ref: o.Ref, State: rollback.Removed, IsDependent: true,
+		Reason: "it belongs to " + d.change.Ref.String()}
+	if o.Objection != "" {
+		result.State, result.Reason = rollback.Kept, result.Reason+" and "+o.Objection
+	}
+	if r := d.restorer.result; !slices.Contains(r.Objects, result) {
+		r.Objects = append(r.Objects, result)
+	}
+}
+
+// resume handles the dependents of a root that is already gone. It deletes them only if an earlier attempt of this
+// rollback may have deleted the root. Anyone else who left them behind did so on purpose.
+func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
+	r := d.restorer
+	if len(rollback.DependentQueries(d.cascade.Root)) == 0 {
+		return member.Success(r.result.Name)
+	}
+	if !interrupted || r.newerChange(d.change) != "" {
+		d.objection = "was left behind when its owner was deleted"
+	} else if kept := r.checkAgent(ctx); kept.Reason != "" {
+		return member.Result{Err: fmt.Errorf("the rollout's version is deleted, but its dependents may remain: %s",
+			kept.Reason)}
+	}
+	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
+}

@@ -1,0 +1,161 @@
+package restore
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
+)
+
+// This file keeps a rollback's row in the journal up to date.
+
+// acquireRow makes this run the owner of the rollback's row. It returns journal.ErrTakenOver if another run was faster.
+func (r *rollbackRun) acquireRow(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	if err := r.encodeRow(); err != nil {
+		return err
+	}
+	switch {
+	case r.existing == nil:
+		err = r.lease.Create(ctx, r.detail.ClaimedObjects)
+	case r.existing.IsUnfinished():
+		// Skip a save that the previous owner may have made since.
+		r.lease.Row.SaveSequence = r.existing.Row.SaveSequence + 1
+		r.Log.Warn("resuming a rollback that was interrupted", "group", r.target.Row.Group, "rollout", r.RolloutID)
+		err = r.lease.TakeOver(ctx, r.existing.Row.Owner, r.lease.Row.State)
+	default:
+		err = r.lease.Reopen(ctx, r.existing.Row.Owner)
+	}
+	if err != nil {
+		return err
+	}
+	r.isSaved = false
+	if _, err := r.save(ctx); err != nil {
+		return err
+	}
+	return r.Journal.ClearPendingRollback(ctx, r.RolloutID)
+}
+
+// keepLease saves the progress until done is closed, and calls stop if someone requests a stop. It returns an error if
+// the rollback must be suspended.
+func (r *rollbackRun) keepLease(ctx context.Context, done <-chan struct{}, stop context.CancelCauseFunc) error {
+	ticker := time.NewTicker(rollbackHeartbeatInterval)
+	defer ticker.Stop()
+	for savedAt := time.Now(); ; {
+		r.mu.Lock()
+		line := r.report.Summary()
+		r.mu.Unlock()
+		r.reportProgress(line)
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+		switch stopReason, err := r.save(ctx); {
+		case errors.Is(err, journal.ErrTakenOver) || err != nil && time.Since(savedAt) > rollout.JournalOutageTimeout:
+			return err
+		case err == nil:
+			if savedAt = time.Now(); stopReason != "" {
+				stop(errors.New(stopReason))
+			}
+		}
+	}
+}
+
+// save writes the report or a heartbeat to the journal. It renews the lease, or returns why the rollback must stop.
+func (r *rollbackRun) save(ctx context.Context) (stopReason string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	sentAt := time.Now()
+	r.mu.Lock()
+	wasSaved := r.isSaved
+	r.isSaved = true
+	r.mu.Unlock()
+	signals, err := r.writeRow(ctx, !wasSaved)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isSaved = r.isSaved && err == nil; err == nil && signals.StopReason == "" {
+		r.leaseStartedAt = sentAt
+	}
+	return signals.StopReason, err
+}
+
+func (r *rollbackRun) writeRow(ctx context.Context, hasChanged bool) (signals store.RolloutSignals, err error) {
+	release, err := r.lease.AcquireConnection(ctx, hasChanged)
+	if err != nil {
+		return signals, err
+	}
+	defer release()
+	if !hasChanged {
+		err = r.lease.Renew(ctx)
+	} else if err = r.encodeRow(); err == nil {
+		err = r.lease.Save(ctx)
+	}
+	if err != nil {
+		return signals, err
+	}
+	return r.Journal.RolloutSignals(ctx, r.lease.Row.ID)
+}
+
+// encodeRow encodes the report into row. The row also gets the state of a rollout with one wave, from which other
+// rollouts learn which members the rollback changes.
+func (r *rollbackRun) encodeRow() (err error) {
+	r.mu.Lock()
+	report := r.report
+	report.Members = slices.Clone(report.Members)
+	r.mu.Unlock()
+	state := rollout.State{StartedWaveCount: 1, Outcome: rollout.Running}
+	switch report.State {
+	case rollback.Complete:
+		state.Outcome = rollout.Complete
+	case rollback.Incomplete:
+		state.Outcome = rollout.Stopped
+	}
+	for _, m := range report.Members {
+		if m.State != rollback.MemberNotRestored || len(m.Objects) > 0 {
+			state.Members = append(state.Members, rollout.Member{Name: m.Name, Wave: 1, Phase: rollout.Applied,
+				Changed: true})
+		}
+	}
+	summary := journal.Summary{State: &state, Rollback: &report}
+	content, err := json.Marshal(summary)
+	for _, isOmitted := range []func(rollback.ObjectResult) bool{
+		func(o rollback.ObjectResult) bool { return o.IsDependent && o.State == rollback.Removed },
+		func(rollback.ObjectResult) bool { return true },
+	} {
+		if len(content) > maxReportBytes {
+			report.OmitObjects(isOmitted)
+			content, err = json.Marshal(summary)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	r.lease.Row.State, r.lease.Row.Plan = string(state.Outcome), string(content)
+	r.lease.Row.EncryptedDetail, err = r.Journal.EncryptJSON(r.lease.Row.ID, r.detail)
+	return err
+}
+
+// awaitLease waits until the journal allows a write. It returns an error if the rollback has been stopped.
+func (r *rollbackRun) awaitLease(ctx context.Context) error {
+	for ctx.Err() == nil {
+		r.mu.Lock()
+		hasLease := r.DryRun || time.Since(r.leaseStartedAt) <= rollout.LeaseTTL
+		r.mu.Unlock()
+		if hasLease {
+			return nil
+		}
+		_ = backoff.Sleep(ctx, rollout.TickInterval) // The loop checks ctx.
+	}
+	return ctx.Err()
+}

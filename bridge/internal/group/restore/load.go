@@ -1,0 +1,83 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+)
+
+// This file loads the previous states that a rollback restores.
+
+// loadPreviousStates verifies that the previous states are available, and claims the objects to restore. It keeps no
+// member's state, because all states together may not fit in memory.
+func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
+	// The group's row is deleted first, so its presence proves that no row of a member has expired.
+	found, err := r.Journal.Previous.Load(ctx, r.target.Row.ID, "", &r.previousDesired)
+	unavailable := ""
+	switch {
+	case errors.Is(err, journal.ErrStateUnreadable):
+		unavailable = err.Error()
+	case err != nil:
+		return err
+	case !found:
+		unavailable = "its previous state has expired or was never stored; deploy the previous version instead"
+	}
+	if unavailable != "" && r.isManual {
+		return rejectRollback(r.target, unavailable)
+	}
+	var missing []rollout.Member
+	r.forEachPendingMember(func(m *rollback.MemberResult) {
+		changes, reason, loadErr := r.loadChanges(ctx, m.Name)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if err = cmp.Or(err, loadErr); cmp.Or(unavailable, reason) != "" {
+			m.State, m.Reason = rollback.MemberNotRestored, cmp.Or(unavailable, reason)
+			m.LacksPreviousState = true
+			missing = append(missing, rollout.Member{Name: m.Name,
+				Problem: rollout.Problem{Reason: m.Reason, Summary: m.Reason}})
+		}
+		for _, c := range changes {
+			if !c.IsAlwaysKept() && !c.Intent.IsTrafficPatch {
+				r.detail.ClaimedObjects[c.Ref.Key()], r.detail.ClaimedObjects[c.PlanKey] = "", ""
+			}
+		}
+	})
+	if err != nil && !errors.Is(err, journal.ErrStateUnreadable) {
+		return err
+	}
+	if len(missing) > 0 && r.isManual && !r.AllowPartial {
+		slices.SortFunc(missing, func(a, b rollout.Member) int { return cmp.Compare(a.Name, b.Name) })
+		reason := rollout.SummarizeReasons(missing)[0] + "; " + r.report.MissingStateAdvice()
+		if r.report.HasRestorableMembers() {
+			reason += ", and add --allow-partial to roll back the other clusters"
+		}
+		return rejectRollback(r.target, reason)
+	}
+	return nil
+}
+
+// loadChanges returns the objects that the rollout changed in a member, or the reason why they are not known.
+func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollback.Change, reason string, err error) {
+	if detail := r.target.Detail.Members[member]; detail != nil && detail.AppliedByEarlierAttempt {
+		return nil, "an earlier attempt of the change has the previous state", nil
+	}
+	var entries []rollback.Entry
+	var outcomes []rollback.Outcome
+	switch found, err := r.Journal.Previous.Load(ctx, r.target.Row.ID, member, &entries, &outcomes); {
+	case errors.Is(err, journal.ErrStateUnreadable):
+		return nil, err.Error(), nil
+	case err != nil:
+		return nil, "", err
+	case !found && !r.target.Detail.AutoRollback: // With autoRollback, a member without a state was not changed.
+		return nil, "the previous state was not stored", nil
+	}
+	start := time.UnixMilli(r.target.Row.StartedAt)
+	period := rollback.Period{Start: start, End: start.Add(r.target.Row.Age - r.target.Row.HeartbeatAge)}
+	return rollback.Changes(entries, outcomes, period), "", nil
+}

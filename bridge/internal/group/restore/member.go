@@ -1,0 +1,297 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/backoff"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file restores the objects of one member.
+
+const (
+	// maxRestoreAttempts limits how often an object is read and written again because it changed in between. The status
+	// of a failing workload changes often.
+	maxRestoreAttempts = 10
+)
+
+// memberRestorer restores one member, and records what it did in result.
+type memberRestorer struct {
+	*rollbackRun
+
+	// client is admitted on the member while writeIfAllowed runs a write.
+	client member.Client
+	result *rollback.MemberResult
+	// keepsAllObjects is true if a workload that is not rolled back needs the configuration of the rollout.
+	keepsAllObjects bool
+}
+
+func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
+	return &memberRestorer{rollbackRun: r, client: r.Pool.RollbackClient(r.target.Row.Group), result: m}
+}
+
+// fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
+func (r *memberRestorer) fail(ctx context.Context, reason string) {
+	if ctx.Err() == nil {
+		r.result.State, r.result.Reason = rollback.MemberNotRestored, reason
+	}
+}
+
+func (r *memberRestorer) isActive(ctx context.Context) bool {
+	return ctx.Err() == nil && r.result.State == rollback.MemberPending
+}
+
+// loadChangesWithRetry returns the objects that the rollout changed in the member. It retries after a database error.
+func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Change {
+	for attempt := 1; ctx.Err() == nil; attempt++ {
+		changes, reason, err := r.loadChanges(ctx, r.result.Name)
+		if err != nil && attempt < maxRestoreAttempts && backoff.Sleep(ctx, member.RetryInterval) == nil &&
+			r.awaitLease(ctx) == nil {
+			continue
+		}
+		if err != nil || reason != "" {
+			r.fail(ctx, cmp.Or(reason, fmt.Sprint(err)))
+		}
+		return changes
+	}
+	return nil
+}
+
+// restoreExisting restores the objects that existed before the rollout.
+func (r *memberRestorer) restoreExisting(ctx context.Context) {
+	changes := r.loadChangesWithRetry(ctx)
+	r.keepsAllObjects = r.recordWorkloadWithNewerChange(ctx, changes)
+	for _, c := range changes {
+		if !c.IsCreation() && r.isActive(ctx) {
+			r.restoreObject(ctx, c)
+		}
+	}
+}
+
+// recordWorkloadWithNewerChange records the result of a workload that cannot be rolled back, and reports whether there
+// is one. It looks only if the rollout has changed configuration in place, which is restored before the workloads.
+// Their pods would otherwise get a combination that nobody has deployed.
+func (r *memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, changes []rollback.Change) bool {
+	if !slices.ContainsFunc(changes, func(c rollback.Change) bool { return c.IsUsedByPods() && !c.IsCreation() }) {
+		return false
+	}
+	for _, c := range changes {
+		if !c.RunsPods() || c.Intent.IsTrafficPatch || r.stateOf(c.Ref) != rollback.Unchanged ||
+			r.accessProblem(ctx, c) != "" {
+			continue
+		}
+		switch d, live, result := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
+		case !result.OK():
+			r.recordResult(ctx, c, d, result)
+			return true
+		case d.State == rollback.Skipped && live != nil &&
+			(c.Ref.IsNativeKind() || live.NestedObject("spec", "template") != nil):
+			r.recordResult(ctx, c, d, result)
+			return true
+		}
+	}
+	return false
+}
+
+// completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
+// the rollout's version may need these objects until they are replaced.
+func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
+	changes := r.loadChangesWithRetry(ctx)
+	unhealthy := ""
+	if r.DryRun {
+		r.predictBlockingPods(ctx, changes)
+	} else {
+		unhealthy = r.awaitHealthy(ctx, changes, startedAt, healthTimeout)
+	}
+	for _, c := range changes {
+		if c.IsCreation() && r.isActive(ctx) {
+			r.restoreObject(ctx, c)
+		}
+	}
+	switch {
+	case !r.isActive(ctx):
+	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.IsProblem() }):
+		r.result.State = rollback.MemberNotRestored
+	case unhealthy != "":
+		r.result.State, r.result.Reason = rollback.MemberUnhealthy, unhealthy
+	default:
+		r.result.State = rollback.MemberRestored
+	}
+}
+
+// stateOf returns the result so far of the object with the given reference.
+func (r *memberRestorer) stateOf(ref plan.Ref) rollback.ObjectState {
+	key := ref.Key()
+	for _, o := range r.result.Objects {
+		if o.Ref.Name == ref.Name && o.Ref.Key() == key {
+			return o.State
+		}
+	}
+	return rollback.Unchanged
+}
+
+// restoreObject restores or removes one object, unless an earlier attempt has done so.
+func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
+	if r.stateOf(c.Ref) != rollback.Unchanged {
+		return
+	}
+	if reason := r.accessProblem(ctx, c); reason != "" {
+		r.fail(ctx, reason)
+		return
+	}
+	var d rollback.Decision
+	var result member.Result
+	interrupted := r.interrupted[r.result.Name]
+	for range maxRestoreAttempts {
+		d, result = r.tryRestore(ctx, c, interrupted)
+		interrupted = interrupted || d.Action == rollback.Recreate ||
+			d.Action == rollback.Remove && !result.FailedWith("Conflict")
+		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
+		// write took effect.
+		lost := result.Err == nil && result.Outcome.GetState() != linkv1.Outcome_STATE_DONE ||
+			result.IsDisconnected() && d.Action != rollback.NoAction
+		if result.OK() || !lost && !result.FailedWith("Conflict") && !result.FailedWith("AlreadyExists") ||
+			ctx.Err() != nil {
+			break
+		}
+	}
+	r.recordResult(ctx, c, d, result)
+}
+
+// recordResult adds the result of a decision about an object to the member's result.
+func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d rollback.Decision,
+	result member.Result) {
+	switch {
+	case result.IsDisconnected():
+		r.fail(ctx, "the agent is not connected")
+	case !result.OK() && ctx.Err() != nil:
+	case !result.OK():
+		reason := result.ToProblem(nil, c.MayTouchSecret()).Reason
+		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
+			Reason: reason})
+	case d.State != rollback.Unchanged:
+		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
+			Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified, NeedsDeploy: d.NeedsDeploy})
+	}
+}
+
+// describeEdits returns a suffix for the reason of an edited object, such as ": image by kubectl-set", or "". It reads
+// the object again, because the other reads of a rollback omit the field managers.
+func (r *memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d rollback.Decision) string {
+	if d.Unedited == nil {
+		return ""
+	}
+	get := member.NewGet(c.Ref)
+	get.ManagedFields = true
+	live, _ := r.client.GetObject(ctx, r.result.Name, get) // The reason is complete without the suffix.
+	if edits := diff.DescribeEdits(d.Unedited, live); edits != "" {
+		return ": " + edits
+	}
+	return ""
+}
+
+// accessProblem returns why the rollback must not change an object in the member, or "". The circuit breaker is not a
+// reason, because a rollback repairs the failures that open it.
+func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) string {
+	name, spec := r.result.Name, r.Directory.FindSpec(r.target.Row.Group)
+	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason != "" || spec == nil {
+		return cmp.Or(reason, "the group was deleted")
+	}
+	if freeze := r.Guard.DescribeFreeze(name); freeze != "" {
+		return "the account is " + freeze
+	}
+	// The permission to manage a group covers only its current members.
+	if account, found := r.Directory.Accounts.Find(ctx, name); !found || !registry.IsMember(spec, &account) {
+		return "the account is no longer a member of the group"
+	}
+	step := plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch}
+	if err := r.Directory.ValidateScope(ctx, name, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// decideObject reads an object and decides what to do with it. It returns no action if the read fails.
+func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, interrupted bool) (d rollback.Decision,
+	live plan.Object, result member.Result) {
+	account := r.result.Name
+	if result = member.Success(account); c.Ref.Name != "" {
+		if live, result = r.readLiveObject(ctx, c); !result.OK() {
+			return d, nil, result
+		}
+	}
+	reason := r.newerChange(c)
+	if reason == "" && r.mayStopServing(c) {
+		reason = r.laterStages[account]
+	}
+	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
+		d = rollback.Decision{State: rollback.Skipped, Reason: reason}
+	}
+	return d, live, result
+}
+
+// newerChange returns why another rollout keeps an object, or "".
+func (r *memberRestorer) newerChange(c rollback.Change) string {
+	account := r.result.Name
+	return cmp.Or(r.newerChanges[[2]string{account, c.Ref.Key()}], r.newerChanges[[2]string{account, c.PlanKey}])
+}
+
+// tryRestore decides what to do with an object, and does that. It returns the decision and the first failure.
+func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, interrupted bool) (rollback.Decision,
+	member.Result) {
+	d, live, result := r.decideObject(ctx, c, interrupted)
+	deletion := r.newDeletion(c, live)
+	if result.OK() && c.MayHaveOrphans(d, live, interrupted) {
+		result = deletion.resume(ctx, interrupted)
+		d.Reason = cmp.Or(d.Reason, deletion.note)
+	}
+	if d.Action == rollback.NoAction || !result.OK() {
+		return deletion.checkAdoption(ctx, d, result)
+	}
+	// The created objects and the labels of pods must match the objects that were not rolled back. A missing object is
+	// always created.
+	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
+		return o.IsProblem() && !o.Ref.HasKind("pod")
+	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
+		reason := " was not rolled back and may need it"
+		if r.DryRun {
+			reason = " would not be rolled back and may need it"
+		}
+		return rollback.Decision{State: rollback.Skipped, Reason: r.result.Objects[i].Ref.String() + reason}, result
+	}
+	if failed, result := r.checkOwners(ctx, c.AddedOwners(d, live)); failed.Reason != "" {
+		return failed, result
+	}
+	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
+		if kept, result := deletion.check(ctx); kept.Reason != "" || !result.OK() {
+			if d.Action == rollback.Recreate { // The previous object is still missing.
+				kept = rollback.Decision{State: rollback.Failed, Reason: kept.Reason}
+			}
+			return deletion.checkAdoption(ctx, kept, result)
+		}
+		d.Reason = cmp.Or(d.Reason, deletion.note)
+	}
+	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
+		return r.applyDecision(ctx, c, d, live, deletion)
+	})
+}
+
+// readLiveObject returns the live object in the API version that the rollout stored.
+func (r *memberRestorer) readLiveObject(ctx context.Context, c rollback.Change) (plan.Object, member.Result) {
+	ref, deadline := c.Ref, time.Now().Add(member.ReconnectTimeout)
+	live, result := r.client.GetObjectWithRetry(ctx, deadline, r.result.Name, ref)
+	var differs bool
+	if ref.Kind, differs = c.PinnedKind(live); differs {
+		return r.client.GetObjectWithRetry(ctx, deadline, r.result.Name, ref)
+	}
+	return live, result
+}

@@ -1,0 +1,117 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file finds the members whose previous state is itself the change of a failed rollout, as when a failed stage is
+// run again. Such a member must not be reported as rolled back.
+
+// reportEarlierFailures changes the result of each restored member that has the change of an earlier failed rollout.
+func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
+	if r.target.State.Outcome.Succeeded() {
+		return nil
+	}
+	rows, rollbacks, err := r.findRolloutsSinceFailures(ctx)
+	if err != nil {
+		return err
+	}
+	// openKeys has the objects of each member for which no successful rollout has been found yet.
+	openKeys := map[string]map[string]string{}
+	for name := range r.report.RestoredMembers() {
+		openKeys[name] = maps.Clone(r.target.Detail.ClaimedObjects)
+	}
+	for _, row := range rows {
+		if len(openKeys) == 0 {
+			break
+		}
+		earlier, err := r.Journal.FindRecord(ctx, row.ID)
+		if err != nil {
+			return err
+		}
+		if earlier == nil {
+			continue
+		}
+		restored := rollbacks[row.ID].RestoredMembers()
+		for _, m := range earlier.State.Members {
+			switch keys := openKeys[m.Name]; {
+			case keys == nil || !m.Changed || restored[m.Name]:
+			case !earlier.State.Outcome.Succeeded():
+				if r.mayHaveRestoredChangeOf(earlier, m.Name, keys) {
+					r.reportEarlierFailure(m.Name, row)
+					delete(openKeys, m.Name)
+				}
+			case !journal.IsScaleVerb(row.Verb) || journal.IsScaleVerb(r.target.Row.Verb):
+				for key := range earlier.Detail.ClaimedObjects {
+					delete(keys, key)
+				}
+				if len(keys) == 0 {
+					delete(openKeys, m.Name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findRolloutsSinceFailures returns the group's recent rollouts before the target, newest first, and their rollbacks.
+// The list ends with the oldest failed rollout that is not rolled back.
+func (r *rollbackRun) findRolloutsSinceFailures(ctx context.Context) ([]store.Rollout, map[string]*rollback.Report,
+	error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := r.Journal.RecentRollouts(ctx, r.target.Row.Group, journal.MaxRollbackCandidates)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
+		return row.ID == r.RolloutID || row.StartedAt > r.target.Row.StartedAt || row.StartedWaveCount == 0
+	})
+	rollbacks, err := r.Journal.FindRollbacks(ctx, rows)
+	for ; len(rows) > 0; rows = rows[:len(rows)-1] {
+		if oldest := rows[len(rows)-1]; !rollout.Outcome(oldest.State).Succeeded() &&
+			!rollbacks[oldest.ID].HasUndoneRollout() {
+			break
+		}
+	}
+	return rows, rollbacks, err
+}
+
+// mayHaveRestoredChangeOf reports whether one of the objects with the given keys may have had the change of an earlier
+// rollout when the target changed a member.
+func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journal.Record, member string, keys map[string]string) bool {
+	detail := earlier.Detail.Members[member]
+	if detail != nil && detail.LeftUnchanged {
+		return false
+	}
+	for key := range keys {
+		theirs, isTracked := detail.FindObject(key)
+		ours, _ := r.target.Detail.Members[member].FindObject(key)
+		_, isClaimed := earlier.Detail.ClaimedObjects[key]
+		before, after, restored := theirs.FingerprintBefore, theirs.FingerprintAfter, ours.FingerprintBefore
+		switch {
+		case !isClaimed && !isTracked:
+		case before != nil && (after != nil && *before == *after || restored != nil && *before == *restored):
+		case after != nil && restored != nil && after.ContentHash != restored.ContentHash: // It was changed since.
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout) {
+	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
+	m := &r.report.Members[i]
+	m.State, m.HasEarlierFailure = rollback.MemberNotRestored, true
+	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
+		rollback.Command(r.target.Row.Group, earlier.ID))
+}

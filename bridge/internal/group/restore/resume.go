@@ -1,0 +1,92 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/job"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/internal/backoff"
+)
+
+// This file runs the rollbacks that no caller waits for, because the caller or its bridge has stopped.
+
+// rollbackPollInterval is how often a bridge looks for such rollbacks.
+const rollbackPollInterval = 3 * time.Second
+
+// Run starts the automatic rollbacks of stopped and abandoned rollouts, resumes the rollbacks whose owner has
+// stopped, and runs the rollbacks that were requested with NoWait, until ctx is done.
+func (rs *Restorer) Run(ctx context.Context) error {
+	var workers errgroup.Group
+	workers.Go(func() error { return rs.jobs.Run(ctx) })
+	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
+	ticker := time.NewTicker(rollbackPollInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return workers.Wait()
+		case <-ticker.C:
+		}
+		ids, err := rs.findAbandonedRollbacks(ctx)
+		if err != nil && ctx.Err() == nil {
+			rs.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
+		}
+		for _, id := range ids {
+			if _, found := active.LoadOrStore(id, true); !found && rs.jobs.Submit(ctx, func(ctx context.Context) {
+				defer active.Delete(id)
+				rs.runAbandonedRollback(ctx, id)
+			}) != nil {
+				active.Delete(id)
+			}
+		}
+	}
+}
+
+// findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.
+func (rs *Restorer) findAbandonedRollbacks(ctx context.Context) (ids []string, err error) {
+	if !rs.Directory.IsComplete() {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	abandoned, err := rs.Journal.AbandonedRollbacks(ctx, abandonedRollbackTimeout)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range abandoned {
+		if report := journal.DecodeRollback(row); report != nil {
+			ids = append(ids, report.RolloutID)
+		}
+	}
+	pending, err := rs.Journal.PendingRollbacks(ctx, journal.StageWaitTTL)
+	for _, row := range pending {
+		if journal.NeedsRollback(row) {
+			ids = append(ids, row.ID)
+		} else {
+			err = errors.Join(err, rs.Journal.ClearPendingRollback(ctx, row.ID))
+		}
+	}
+	return ids, err
+}
+
+// runAbandonedRollback runs the rollback of a rollout. After an error, a later poll finds the rollback again.
+func (rs *Restorer) runAbandonedRollback(ctx context.Context, id string) {
+	target, err := rs.Journal.FindRecord(ctx, id)
+	if err == nil && target != nil && len(target.ChangedMembers()) > 0 {
+		_, err = rs.RollBackAutomatically(ctx, id, job.Progress{})
+	}
+	if err == nil {
+		timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+		defer cancel()
+		err = rs.Journal.ClearPendingRollback(timeoutCtx, id)
+	}
+	if err != nil && ctx.Err() == nil {
+		rs.Log.Warn("cannot run a rollback", "rollout", id, "error", err.Error())
+		_ = backoff.Sleep(ctx, rollbackRetryTimeout) // Delay the next attempt, in case the error is permanent.
+	}
+}

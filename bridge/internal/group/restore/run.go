@@ -1,0 +1,223 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+const (
+	// rollbackHeartbeatInterval is how often a rollback writes to the journal and checks for a stop request.
+	rollbackHeartbeatInterval = time.Second
+	// abandonedRollbackTimeout is how long a rollback may go without a heartbeat before another bridge takes it over.
+	// It is shorter than for a rollout, because a late write of the previous owner fails its preconditions.
+	abandonedRollbackTimeout = rollout.LeaseTTL + 2*time.Second
+	// maxRollbackHealthTimeout limits how long a rollback waits for restored workloads.
+	maxRollbackHealthTimeout = 10 * time.Minute
+	// maxReportBytes limits a report in the journal. A larger report is stored without the results of its objects.
+	maxReportBytes = 4 << 20
+)
+
+// rollbackRun is the in-memory state of a rollback while this bridge runs it.
+type rollbackRun struct {
+	*rollbackRequest
+	*Options
+
+	rollbacksByOutcome *prometheus.CounterVec
+	// target is the rollout to roll back. existing is the rollback's earlier row, or nil.
+	target, existing *journal.Record
+	startedAt        time.Time
+	lease            *journal.Lease
+	detail           journal.Detail
+	previousDesired  desired.Snapshot
+	laterDesired     laterDesiredChanges
+	// isChanged is the set of members that the target changed.
+	isChanged map[string]bool
+	// interrupted is the set of members in which an earlier attempt may have stopped between two writes.
+	interrupted map[string]bool
+	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
+	newerChanges map[[2]string]string
+	// laterStages maps a member to the reason why a later stage of the pipeline may depend on the target.
+	laterStages map[string]string
+	// writeCtx is the context of writes. It outlives a stop, because canceling a write would make its result unknown.
+	writeCtx context.Context
+
+	mu     sync.Mutex
+	report rollback.Report
+	// isSaved is true if the journal has the current report.
+	isSaved bool
+	// leaseStartedAt is when the last journal write was sent that found no stop request.
+	leaseStartedAt time.Time
+}
+
+func (rs *Restorer) newRollbackRun(ctx context.Context, req *rollbackRequest, target,
+	existing *journal.Record) *rollbackRun {
+	r := &rollbackRun{rollbackRequest: req, Options: &rs.Options,
+		rollbacksByOutcome: rs.rollbacksByOutcome, target: target, existing: existing, startedAt: time.Now(),
+		interrupted: map[string]bool{}, isChanged: map[string]bool{},
+		detail: journal.Detail{Caller: target.Detail.Caller, ClaimedObjects: map[string]string{}},
+		report: rollback.Report{RolloutID: target.Row.ID, State: rollback.Running, IsAutomatic: !req.isManual,
+			IsDryRun: req.DryRun}}
+	isTakeover := existing != nil && existing.IsUnfinished()
+	switch {
+	case req.isManual:
+		r.detail.Caller = call.CallerOf(ctx)
+	case isTakeover:
+		r.detail.Caller, r.report.IsAutomatic = existing.Detail.Caller, existing.Summary.Rollback.IsAutomatic
+	}
+	r.report.User = r.detail.Caller.Actor()
+	// Leave the pipeline's ID empty, so that later stages do not mistake the rollback for a stage.
+	r.lease = rs.Journal.NewLease(store.Rollout{
+		ID: journal.RollbackID(target.Row.ID), Group: target.Row.Group, Verb: store.RollbackVerb,
+		Target: target.Row.Target, User: r.report.User, ExecutionHeader: r.detail.Caller.Execution,
+		StartedWaveCount: 1, EncryptedCommand: []byte{},
+	})
+	earlier := map[string]rollback.MemberResult{}
+	if existing != nil {
+		for _, m := range existing.Summary.Rollback.Members {
+			earlier[m.Name] = m
+		}
+	}
+	for _, name := range target.ChangedMembers() {
+		r.isChanged[name] = true
+		m, attempted := earlier[name]
+		if !attempted || m.State == rollback.MemberPending || !isTakeover && m.State != rollback.MemberRestored {
+			r.interrupted[name] = attempted && (m.State == rollback.MemberPending || m.Reason != "" ||
+				slices.ContainsFunc(m.Objects, func(o rollback.ObjectResult) bool {
+					return o.State == rollback.Failed
+				}))
+			// Keep the objects that are done, so that a later deploy of the same content is not rolled back too.
+			done := slices.DeleteFunc(m.Objects, func(o rollback.ObjectResult) bool {
+				return o.State != rollback.Restored && o.State != rollback.Removed
+			})
+			m = rollback.MemberResult{Name: name, State: rollback.MemberPending, Objects: done}
+		}
+		r.report.Members = append(r.report.Members, m)
+	}
+	return r
+}
+
+// forEachPendingMember calls fn concurrently with a copy of each pending member's result, and then stores the copy.
+func (r *rollbackRun) forEachPendingMember(fn func(m *rollback.MemberResult)) {
+	member.ForEach(r.target.ChangedMembers(), func(i int, _ string) {
+		r.mu.Lock()
+		m := r.report.Members[i]
+		r.mu.Unlock()
+		if m.State != rollback.MemberPending {
+			return
+		}
+		m.Objects = slices.Clone(m.Objects)
+		fn(&m)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.report.Members[i], r.isSaved = m, false
+	})
+}
+
+// execute runs the rollback to its end. An error means that the rollback can be resumed.
+func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
+	// Look for other rollouts before the claims are committed too, so that a running rollout does not stop the whole
+	// rollback because of the members that the rollback leaves to it.
+	if err := r.checkOtherRollouts(ctx); err != nil {
+		return nil, err
+	}
+	if r.DryRun {
+		r.writeCtx = ctx
+		r.restoreMembers(ctx)
+		err := r.reportEarlierFailures(ctx)
+		r.report.Finish()
+		return &r.report, cmp.Or(err, ctx.Err())
+	}
+	if err := r.acquireRow(ctx); err != nil {
+		return nil, err
+	}
+	r.reportRecorded()
+	if err := r.checkOtherRollouts(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.markDesiredStateOutdated(ctx); err != nil {
+		return nil, err
+	}
+	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelWrites()
+	workCtx, stop := context.WithCancelCause(writeCtx)
+	defer stop(nil)
+	r.writeCtx = writeCtx
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.restoreMembers(workCtx)
+	}()
+	if err := r.keepLease(ctx, done, stop); err != nil {
+		stop(err)
+		timer := time.AfterFunc(journal.SuspendTimeout, cancelWrites)
+		defer timer.Stop()
+		<-done
+		if !errors.Is(err, journal.ErrTakenOver) {
+			_, _ = r.save(context.WithoutCancel(ctx)) // If the progress is lost, the next owner repeats the decisions.
+		}
+		return nil, err
+	}
+	return r.finish(writeCtx, context.Cause(workCtx))
+}
+
+// restoreMembers restores all members before it waits for any of them, so that an unhealthy member delays no other
+// member. A member stays pending if ctx ends first.
+func (r *rollbackRun) restoreMembers(ctx context.Context) {
+	var timeout time.Duration
+	if spec := r.Directory.FindSpec(r.target.Row.Group); spec != nil {
+		timeout = min(spec.Settle, maxRollbackHealthTimeout)
+	}
+	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).restoreExisting(ctx) })
+	startedAt := time.Now()
+	r.forEachPendingMember(func(m *rollback.MemberResult) { r.newRestorer(m).completeMember(ctx, startedAt, timeout) })
+}
+
+// finish restores the desired state after a complete rollback, and saves the result. stopped is why the rollback was
+// stopped, or nil.
+func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Report, error) {
+	r.forEachPendingMember(func(m *rollback.MemberResult) {
+		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
+	})
+	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
+		// Save first, so that a newer rollout keeps waiting until the desired state is restored.
+		if _, err := r.save(ctx); err != nil {
+			return nil, err
+		}
+		if err := r.restoreDesiredState(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.reportEarlierFailures(ctx); err != nil {
+		return nil, err
+	}
+	r.report.Finish()
+	r.isSaved = false
+	if _, err := r.save(ctx); err != nil {
+		return nil, err
+	}
+	r.rollbacksByOutcome.WithLabelValues(string(r.report.State)).Inc()
+	level := slog.LevelWarn
+	if r.report.State == rollback.Complete {
+		level = slog.LevelInfo
+	}
+	r.Log.Log(ctx, level, "rollback ended", "group", r.target.Row.Group, "rollout", r.RolloutID,
+		"outcome", r.report.State, "automatic", r.report.IsAutomatic, "user", r.report.User, "result",
+		r.report.Message())
+	return &r.report, nil
+}

@@ -1,0 +1,52 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+// This file selects the rollout to roll back.
+
+func rejectRollback(r *journal.Record, reason string) error {
+	return fmt.Errorf("cannot roll back rollout %s (%s %s): %s; %w", r.Row.ID, r.Row.Verb, r.Row.Target, reason,
+		ErrCannotRollBack)
+}
+
+// findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
+// That rollout may already be rolled back, so that repeating a rollback never goes further back.
+func (rs *Restorer) findRollbackTarget(ctx context.Context, canView registry.Visibility, group,
+	id string) (*journal.Record, error) {
+	if id != "" {
+		r, err := rs.Journal.FindRecord(ctx, id)
+		if err == nil && (r == nil || r.Row.Group != group || r.Row.Verb == store.RollbackVerb ||
+			!registry.CanViewMembers(canView, r.State.Members)) {
+			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
+		}
+		return r, err
+	}
+	timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := rs.Journal.RecentRollouts(timeoutCtx, group, journal.MaxRollbackCandidates)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if row.Verb == store.RollbackVerb || row.State == string(rollout.Rejected) {
+			continue
+		}
+		if r, err := rs.Journal.FindRecord(ctx, row.ID); err != nil || r != nil &&
+			(r.IsRunning() || r.ChangedAnything()) {
+			if err == nil && !registry.CanViewMembers(canView, r.State.Members) {
+				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
+					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
+			}
+			return r, err
+		}
+	}
+	return nil, fmt.Errorf("group %q has %w that changed something; rollouts expire after 7 days", group, journal.ErrNoRollout)
+}

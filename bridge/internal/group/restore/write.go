@@ -1,0 +1,125 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/member"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file sends the writes that carry out a decision about one object.
+
+// restoreTimeout limits one write, including the wait for the deletion of an object that is recreated.
+const restoreTimeout = 3 * time.Minute
+
+// writeIfAllowed waits for capacity, and then calls write if the rollback may still change the object. In the other
+// order, the rollback could be stopped or lose its lease during the wait. A stop does not cancel the context of write.
+func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
+	write func(context.Context) member.Result) member.Result {
+	admitted, release, err := r.client.Admit(ctx, r.result.Name)
+	if err != nil {
+		return member.Result{Err: err}
+	}
+	defer release()
+	if err := r.awaitLease(ctx); err != nil {
+		return member.Result{Err: err}
+	}
+	if reason := r.accessProblem(ctx, c); reason != "" {
+		return member.Result{Err: errors.New(reason)}
+	}
+	defer func(original member.Client) { r.client = original }(r.client)
+	r.client = admitted
+	return write(r.writeCtx)
+}
+
+// applyDecision sends the writes of a decision, and returns the first failure.
+func (r *memberRestorer) applyDecision(ctx context.Context, c rollback.Change, d rollback.Decision,
+	live plan.Object, deletion *deletion) (result member.Result) {
+	dependents := member.Success(r.result.Name)
+	switch d.Action {
+	case rollback.Remove:
+		if result = deletion.deleteRoot(ctx); !result.OK() {
+			return result
+		}
+		return deletion.deleteDependents(ctx)
+	case rollback.Update:
+		op := c.UpdateOperation(live, d.Target)
+		if op == nil {
+			return member.Success(r.result.Name)
+		}
+		if result = r.sendWrite(ctx, op, r.DryRun); op.GetPatch() != nil {
+			return result
+		}
+	case rollback.Recreate:
+		// Validate the previous object first, so that the member is not left without either object. The API server
+		// checks the name only after validation and admission. A Service is invalid while its address is in use.
+		if result = r.sendWrite(ctx, c.CreateOperation(), true); !result.OK() && !result.FailedWith("AlreadyExists") &&
+			(!c.Ref.HasKind("service") || !result.FailedWith("Invalid")) {
+			return result
+		}
+		if result = deletion.deleteRoot(ctx); !result.OK() {
+			return result
+		}
+		// Create the previous object even if dependents remain, for the same reason.
+		if dependents = deletion.deleteDependents(ctx); r.DryRun {
+			return dependents
+		}
+		result = r.sendFollowUpWrite(ctx, c.CreateOperation())
+	default:
+		result = r.sendWrite(ctx, c.CreateOperation(), r.DryRun)
+	}
+	if !result.OK() || r.DryRun {
+		return result
+	}
+	if result = r.patchRemainingFields(ctx, c, d, result); !result.OK() {
+		return result
+	}
+	return dependents
+}
+
+// sendWrite does not wait for a disconnected agent, because the rollback may be stopped in the meantime.
+func (r *memberRestorer) sendWrite(ctx context.Context, op *linkv1.Operation, dryRun bool) member.Result {
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+	if op.Caller = member.CallerOf(ctx); dryRun {
+		return r.client.Read(ctx, r.result.Name, plan.AsDryRun(op))
+	}
+	return r.client.Write(ctx, r.result.Name, op, "")
+}
+
+// sendFollowUpWrite sends a write that completes an earlier write of the same object. It waits for the agent.
+func (r *memberRestorer) sendFollowUpWrite(ctx context.Context, op *linkv1.Operation) member.Result {
+	return member.RetryWhileDisconnected(ctx, time.Now().Add(member.ReconnectTimeout), func() member.Result {
+		return r.sendWrite(ctx, op, false)
+	})
+}
+
+// patchRemainingFields patches the fields that a create or a server-side apply could not restore. result is the result
+// of that write.
+func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Change, d rollback.Decision,
+	result member.Result) member.Result {
+	written, err := result.DecodeObject()
+	if err != nil {
+		return member.Result{Err: err}
+	}
+	for current, attempt := written, 1; ; attempt++ {
+		target, ok := d.FollowUpTarget(written, current)
+		if !ok {
+			return member.Result{Err: errors.New("it was changed during the rollback")}
+		}
+		op := c.PatchOperation(current, target)
+		if op == nil {
+			return member.Success(r.result.Name)
+		}
+		if result = r.sendFollowUpWrite(ctx, op); !result.FailedWith("Conflict") || attempt == maxRestoreAttempts {
+			return result
+		}
+		if current, result = r.readLiveObject(ctx, c); !result.OK() {
+			return result
+		}
+	}
+}

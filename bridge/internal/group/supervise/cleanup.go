@@ -1,0 +1,135 @@
+package supervise
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/store"
+)
+
+const (
+	// AbandonedRolloutTimeout is how long a running rollout may go without a heartbeat from its owner before it is
+	// marked as interrupted.
+	AbandonedRolloutTimeout = 5 * time.Minute
+	// planningTimeout applies instead while the plugin may be computing the plans of the next wave.
+	planningTimeout = 30 * time.Minute
+	// CleanupInterval is how often the journal is cleaned up. maxCleanupRows limits the rows that one statement
+	// deletes.
+	CleanupInterval, maxCleanupRows = time.Minute, 100
+)
+
+// RunCleanup marks rollouts without an owner as interrupted and deletes old rollouts, until ctx is done.
+func (s *Supervisor) RunCleanup(ctx context.Context) error {
+	ticker := time.NewTicker(CleanupInterval)
+	defer ticker.Stop()
+	for {
+		if err := s.CleanUpJournal(ctx); err != nil && ctx.Err() == nil {
+			s.Log.Debug("failed to clean up the rollout journal", "error", err.Error())
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}
+
+// mayBePlanning reports whether a rollout may lack a heartbeat only because no bridge runs it while the plugin computes
+// plans. Such a rollout is between two batches of members, and Orca still polls its task.
+func (s *Supervisor) mayBePlanning(ctx context.Context, row store.Rollout) (bool, error) {
+	if row.HeartbeatAge > planningTimeout || row.StopReason != "" || !isBetweenBatches(row) {
+		return false, nil
+	}
+	signals, err := s.Journal.RolloutSignals(ctx, row.ID)
+	return signals.TaskWasPolled && signals.TimeSinceLastPoll < CleanupInterval, err
+}
+
+// isBetweenBatches reports whether a rollout has members left to start and none in progress. It returns false for an
+// unreadable record, which no bridge can resume and which must not block the cleanup of other rollouts.
+func isBetweenBatches(row store.Rollout) bool {
+	var summary journal.Summary
+	return json.Unmarshal([]byte(row.Plan), &summary) == nil && summary.State != nil &&
+		summary.State.CountMembers(rollout.Pending) > 0 &&
+		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) == 0
+}
+
+// CleanUpJournal runs one round of RunCleanup.
+func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
+	abandoned, err := s.Journal.AbandonedRollouts(ctx, AbandonedRolloutTimeout)
+	if err != nil {
+		return err
+	}
+	for _, c := range abandoned {
+		if c.Verb == store.RollbackVerb { // Run resumes it.
+			continue
+		}
+		if r, err := s.Journal.DecodeRecord(ctx, c); err == nil && r.IsAwaitedByStage() {
+			if err := s.EndAbandonedRollout(ctx, r); err != nil {
+				return err
+			}
+			continue
+		}
+		switch planning, err := s.mayBePlanning(ctx, c); {
+		case err != nil:
+			return err
+		case planning:
+			continue
+		}
+		switch err := s.Journal.NewLease(c).TakeOver(ctx, c.Owner, journal.StateInterrupted); {
+		case errors.Is(err, journal.ErrTakenOver): // Another bridge has found the same rollout, and reports it.
+		case err != nil:
+			return err
+		default:
+			s.RecordOutcome(rollout.Stopped)
+			s.Log.Warn("rollout interrupted: its bridge, Clouddriver or Fiat stopped, and nothing resumed it",
+				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
+				"wavesStarted", c.StartedWaveCount, "user", c.User)
+		}
+	}
+	var activeGroups []string
+	for _, spec := range s.Directory.Specs() {
+		activeGroups = append(activeGroups, spec.Name)
+	}
+	if err := s.DesiredState.PruneGroupObjects(ctx, desired.TTL, maxCleanupRows, activeGroups...); err != nil {
+		return err
+	}
+	if err := s.Journal.PruneRollouts(ctx, journal.TTL, maxCleanupRows); err != nil {
+		return err
+	}
+	return s.Journal.PrunePreviousStates(ctx, journal.MinPreviousStateTTL, journal.TTL, journal.MaxPreviousStateBytes)
+}
+
+// EndAbandonedRollout marks a rollout without an owner as stopped, so that it cannot be resumed after its rollback.
+func (s *Supervisor) EndAbandonedRollout(ctx context.Context, r *journal.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	lease := s.Journal.NewLease(r.Row)
+	err := lease.TakeOver(ctx, r.Row.Owner, journal.StateInterrupted)
+	if lease.IsLost() {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if r, err = s.Journal.FindRecord(ctx, r.Row.ID); err != nil || r == nil {
+		return err
+	}
+	if r.Row.Owner = lease.Row.Owner; r.IsAwaitedByStage() {
+		return s.stopAwaitedRollout(ctx, r, cmp.Or(r.Row.StopReason, fmt.Sprintf("Orca stopped waiting while %s was "+
+			"not healthy; the stage timed out, or the pipeline was canceled or paused", r.Summary.AwaitedObjects[0])))
+	}
+	r.State.Outcome, r.State.Stopping, r.State.Reason = rollout.Stopped, false, journal.InterruptedReason
+	for i, m := range r.State.Members {
+		if m.Phase == rollout.Applying {
+			r.State.Members[i].Phase = rollout.Failed
+			r.State.Members[i].Reason = "outcome unknown: the bridge stopped during the change"
+		}
+	}
+	return s.Journal.SaveRecord(ctx, r)
+}

@@ -1,0 +1,198 @@
+package supervise
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
+	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/shell"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file keeps the outcome of a rollout equal to the result of its stage.
+//
+// After a rollout has succeeded, Orca itself waits for each manifest, and that wait can still fail or time out. The
+// journal therefore records each response that does not end the wait, before Orca gets it. The rollout is then running
+// again, with Orca's polls as its heartbeat. It stops if a member fails or the polls end. After that, every read of the
+// stage fails, because a rollback makes the members healthy again.
+
+// StageWait is one poll of Orca's wait for the manifests of a rollout.
+type StageWait struct {
+	*journal.Record
+
+	supervisor *Supervisor
+	ref        plan.Ref
+}
+
+// FindStageWait returns nil unless the caller is a later task of a stage whose rollout had succeeded.
+func (s *Supervisor) FindStageWait(ctx context.Context, group string, get *linkv1.Get) (w *StageWait, err error) {
+	stage, task := journal.SplitExecutionHeader(call.CallerOf(ctx).Execution)
+	if task == 0 {
+		return w, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := s.Journal.PipelineRollouts(ctx, group, journal.PipelineID(stage))
+	for _, row := range rows {
+		rolloutStage, rolloutTask := journal.SplitExecutionHeader(row.ExecutionHeader)
+		if rolloutStage != stage {
+			continue
+		}
+		if task <= rolloutTask { // The stage was restarted, and has not deployed again yet.
+			break
+		}
+		r, err := s.Journal.FindRecord(ctx, row.ID)
+		if r != nil && (r.IsAwaitedByStage() || r.State.Outcome.Succeeded() &&
+			r.Row.HeartbeatAge < journal.StageWaitTTL) {
+			w = &StageWait{Record: r, supervisor: s,
+				ref: plan.Ref{Kind: get.GetKind(), Namespace: get.GetNamespace(), Name: get.GetName()}}
+		}
+		return w, err
+	}
+	return w, err
+}
+
+// findObject returns a member's copy of the awaited object. A manifest without a namespace goes to the default
+// namespace of each member, but Orca knows only the namespace of one member.
+func (w *StageWait) findObject(member string) (journal.TrackedObject, bool) {
+	if t, tracked := w.Detail.Members[member].FindObject(w.ref.Key()); tracked {
+		return t, true
+	}
+	return w.Detail.Members[member].FindObject(plan.Ref{Kind: w.ref.Kind, Name: w.ref.Name}.Key())
+}
+
+// SetNamespace directs a read of the awaited object to a member's copy. w may be nil.
+func (w *StageWait) SetNamespace(member string, get *linkv1.Get) {
+	if w == nil {
+		return
+	}
+	if t, tracked := w.findObject(member); tracked {
+		get.Namespace = t.Ref.Namespace
+	}
+}
+
+// HasFailed reports whether the rollout has stopped, so that its stage must fail.
+func (w *StageWait) HasFailed() bool {
+	return w.Row.State != string(rollout.Running) && !w.State.Outcome.Succeeded()
+}
+
+// WriteFailure responds to a poll of a stage that has failed. It writes a placeholder, because the rollback may have
+// removed the object, and Orca waits for a missing object until its timeout.
+func (w *StageWait) WriteFailure(output io.Writer) (*linkv1.Outcome, *clouddriverv1.Health, error) {
+	placeholder, err := plan.EncodeJSON(plan.Object{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata",
+		"metadata": map[string]any{"name": w.ref.Name, "namespace": w.ref.Namespace}})
+	_, _ = output.Write(placeholder) // A write error means that the caller has disconnected.
+	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, w.failedHealth(nil), err
+}
+
+func (w *StageWait) failedHealth(cause *clouddriverv1.Health) *clouddriverv1.Health {
+	reason := strings.TrimSpace(cause.GetReason() + "\n" + w.Summary.Error)
+	if w.Detail.AutoRollback {
+		reason += fmt.Sprintf("\nautoRollback restores the changed clusters; for the result, run "+
+			`"fairlead group status %s --rollout %s"`, shell.Quote(w.Row.Group), w.Row.ID)
+	}
+	return &clouddriverv1.Health{State: clouddriverv1.Health_STATE_FAILED, Reason: reason,
+		LogLines: cause.GetLogLines()}
+}
+
+// Observe stores what the members' readings mean for the rollout, and returns the health to report. There are no
+// readings if the read has failed, which Orca retries.
+func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
+	report *clouddriverv1.Health) (*clouddriverv1.Health, error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	failures, isPending := w.assess(readings)
+	if !isPending && len(failures) == 0 && !w.IsAwaitedByStage() {
+		return report, nil
+	}
+	mustStop := len(failures) > 0 || w.Row.StopReason != ""
+	w.Summary.AwaitedObjects = slices.DeleteFunc(w.Summary.AwaitedObjects, func(r plan.Ref) bool { return r == w.ref })
+	if isPending || mustStop {
+		w.Summary.AwaitedObjects = append(w.Summary.AwaitedObjects, w.ref)
+	}
+	switch {
+	case mustStop:
+		for i, m := range w.State.Members {
+			if reason, failed := failures[m.Name]; failed {
+				w.State.Members[i].Phase, w.State.Members[i].Problem = rollout.Failed,
+					rollout.Problemf("%s: %s", w.ref, reason)
+			}
+		}
+		err := w.supervisor.stopAwaitedRollout(ctx, w.Record, w.Row.StopReason)
+		return w.failedHealth(report), err
+	case w.IsAwaitedByStage():
+		w.State.Outcome = rollout.Running
+		w.State.Reason = fmt.Sprintf("the stage is waiting for %s to be healthy", w.Summary.AwaitedObjects[0])
+	default:
+		w.State.Outcome, w.State.Reason = w.State.SuccessfulOutcome(), ""
+	}
+	if isPending && report != nil && report.GetState() != clouddriverv1.Health_STATE_FAILED {
+		report.State = clouddriverv1.Health_STATE_PROGRESSING // Only another poll can complete the rollout.
+	}
+	return report, w.supervisor.Journal.SaveRecord(ctx, w.Record)
+}
+
+// assess returns the members that fail the stage, and reports whether Orca keeps waiting for the rollout's change. The
+// reasons quote no cluster, because the rollout's manifests are no longer available to redact them.
+func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]string, isPending bool) {
+	if len(readings) == 0 {
+		return nil, slices.ContainsFunc(w.ChangedMembers(), func(member string) bool {
+			t, tracked := w.findObject(member)
+			return tracked && !t.RanToCompletion
+		})
+	}
+	failures, restarted := map[string]string{}, map[string]string{}
+	for _, r := range readings {
+		t, _ := w.findObject(r.Account)
+		hasRestarted := t.Soak.Restarts != nil && r.Outcome.GetRestartCount() > t.Soak.RestartCount()
+		if t.FingerprintAfter == nil || r.State == health.Healthy && !hasRestarted {
+			continue
+		}
+		switch live, err := plan.Decode(r.Output); {
+		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
+		case r.State == health.Failed:
+			failures[r.Account] = "failed after the last wave"
+		case hasRestarted:
+			restarted[r.Account] = "a container restarted after the last wave"
+			fallthrough
+		default:
+			isPending = isPending || r.IsPending()
+		}
+	}
+	if p := w.State.Policy; p != nil && len(restarted)+w.State.CountMembers(rollout.Failed) > p.MaxFailures {
+		maps.Copy(failures, restarted)
+	}
+	return failures, isPending
+}
+
+// stopAwaitedRollout stops a rollout that had succeeded. Run then starts its automatic rollback.
+func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, reason string) error {
+	// A sync must not spread the release. Leave the manifests that a later rollout has stored.
+	for key := range r.Detail.ClaimedObjects {
+		last, err := s.Journal.RolloutsOfObject(ctx, r.Row.Group, key, 1)
+		if len(last) > 0 && last[0].ID == r.Row.ID && r.Detail.ObjectsMarkedOutdated {
+			err = s.DesiredState.MarkGroupObjectStale(ctx, r.Row.Group, key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.State.Outcome, r.State.Reason = rollout.Stopped, reason
+	if err := s.Journal.SaveRecord(ctx, r); err != nil {
+		return err
+	}
+	s.RecordOutcome(rollout.Stopped)
+	s.Log.Warn("rollout stopped after its last wave, because its stage did not succeed", "group", r.Row.Group,
+		"rollout", r.Row.ID, "reason", r.Summary.Error)
+	return nil
+}

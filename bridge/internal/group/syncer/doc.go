@@ -1,0 +1,2 @@
+// Package syncer plans the rollout that brings members to the desired state of their group.
+package syncer
