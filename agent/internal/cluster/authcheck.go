@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/discovery"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -183,13 +183,10 @@ func (c *Cluster) allForbiddenMessage() string {
 // describeNamespaces names the first namespaces of an account that is limited to namespaces.
 func (c *Cluster) describeNamespaces() string {
 	names := c.account.Namespaces
-	switch more := len(names) - maxSummarizedFailures; {
-	case len(names) == 1:
+	if len(names) == 1 {
 		return "namespace " + names[0]
-	case more > 0:
-		return fmt.Sprintf("namespaces %s and %d more", strings.Join(names[:maxSummarizedFailures], ", "), more)
 	}
-	return "namespaces " + strings.Join(names, ", ")
+	return "namespaces " + english.List(names, maxSummarizedFailures)
 }
 
 // These constants are keys in infoCollector.problems. credentialsProblemKey is for credentials that the API server

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 )
 
@@ -142,8 +143,5 @@ func pagePath(segments ...string) string {
 // abbreviateList returns the first few items of a list and the number of remaining items.
 func abbreviateList(list []string) string {
 	const maxItems = 3
-	if len(list) <= maxItems {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:maxItems], ", "), len(list)-maxItems)
+	return english.List(list, maxItems)
 }

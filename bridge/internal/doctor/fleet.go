@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -198,13 +198,7 @@ func checkSuspendedAccounts(env *checkInput) (findings []Finding) {
 }
 
 // summarizeNames joins the first maxListedNames names, and counts the others.
-func summarizeNames(names []string) string {
-	summary := strings.Join(names[:min(len(names), maxListedNames)], ", ")
-	if omitted := len(names) - maxListedNames; omitted > 0 {
-		summary += fmt.Sprintf(" and %d more", omitted)
-	}
-	return summary
-}
+func summarizeNames(names []string) string { return english.List(names, maxListedNames) }
 
 func isReleaseVersion(text string) bool {
 	_, err := version.ParseGeneric(text)

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // Version is a combination of images that an application has in some accounts.
@@ -230,7 +232,7 @@ func Summarize(versions []*Version) string {
 		}
 		part := fmt.Sprintf("%s in %d", v.Label, v.Accounts)
 		if i == 0 {
-			part += plural(v.Accounts, " cluster")
+			part = v.Label + " in " + english.Pluralize(v.Accounts, "cluster")
 		}
 		parts = append(parts, part)
 	}
@@ -239,14 +241,7 @@ func Summarize(versions []*Version) string {
 		for _, v := range versions[maxSummaryVersions:] {
 			accounts += v.Accounts
 		}
-		parts = append(parts, fmt.Sprintf("%d other %s in %d", others, plural(others, "version"), accounts))
+		parts = append(parts, fmt.Sprintf("%s in %d", english.Pluralize(others, "other version"), accounts))
 	}
 	return strings.Join(parts, separator)
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return noun
-	}
-	return noun + "s"
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // maxNamedAccounts limits the accounts that a problem names.
@@ -59,12 +61,7 @@ func (t *Tracker) snapshot() snapshot {
 	return s
 }
 
-func (a affectedAccounts) count() string {
-	if len(a) == 1 {
-		return "1 account"
-	}
-	return fmt.Sprintf("%d accounts", len(a))
-}
+func (a affectedAccounts) count() string { return english.Pluralize(len(a), "account") }
 
 // String names the first accounts, and quotes the first reason.
 func (a affectedAccounts) String() string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -138,10 +139,7 @@ func describeCause(cause *linkv1.Cause, withPods bool) string {
 	var subjects []string
 	if withPods && cause.GetPod() != "" {
 		pods := fmt.Sprintf("pod %q", oneLine(cause.GetPod(), maxNameLength))
-		if cause.GetPodCount() > 1 {
-			pods += fmt.Sprintf(" and %d more", cause.GetPodCount()-1)
-		}
-		subjects = append(subjects, pods)
+		subjects = append(subjects, english.AndMore(pods, int(cause.GetPodCount())-1))
 	}
 	if cause.GetContainer() != "" {
 		subjects = append(subjects, fmt.Sprintf("container %q", oneLine(cause.GetContainer(), maxNameLength)))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // Probes provides the state that the health endpoints report.
@@ -67,10 +68,7 @@ func (s *Server) visibleProblems(r *http.Request) []string {
 	if len(list) == 0 || s.canViewProblems(r) {
 		return list
 	}
-	count := fmt.Sprintf("%d problems", len(list))
-	if len(list) == 1 {
-		count = "1 problem"
-	}
+	count := english.Pluralize(len(list), "problem")
 	return []string{count + `; for details, run "fairlead status" or request this page with a token`}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
 )
@@ -153,10 +154,7 @@ func overflowWarning(rest []store.RolloutSummary) Warning {
 			names = append(names, r.Group)
 		}
 	}
-	listed := strings.Join(names[:min(len(names), maxWarnings)], ", ")
-	if len(names) > maxWarnings {
-		listed += fmt.Sprintf(" and %d more", len(names)-maxWarnings)
-	}
+	listed := english.List(names, maxWarnings)
 	return Warning{
 		Text: fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
 		Fix:  `run "fairlead group show GROUP" for each group`,

@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
@@ -148,10 +149,7 @@ func SummarizeAccount(account store.ArmoryAccount) string {
 		summary += ", " + account.Status
 	}
 	if len(account.Agents) > 0 {
-		summary += ", agent " + account.Agents[0]
-		if more := len(account.Agents) - 1; more > 0 {
-			summary += fmt.Sprintf(" and %d more", more)
-		}
+		summary += ", agent " + english.List(account.Agents, 1)
 	}
 	if account.Zone != "" {
 		summary += ", zone " + account.Zone

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -63,7 +63,7 @@ func describeDeletedRows(o *cmdutil.Options, c *cobra.Command, rows uint64) stri
 			return ""
 		}
 	}
-	return " and deleted " + output.Pluralize(int(rows), "cache row")
+	return " and deleted " + english.Pluralize(int(rows), "cache row")
 }
 
 func resumeCommand(o *cmdutil.Options) *cobra.Command {

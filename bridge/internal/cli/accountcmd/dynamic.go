@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
@@ -353,7 +354,7 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 		return cmdutil.NewError(cmdutil.ExitNotFound, "no such dynamic account")
 	}
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%d of %s did not reach the requested state", failed, output.Pluralize(len(list), "account"))
+		err = fmt.Errorf("%d of %s did not reach the requested state", failed, english.Pluralize(len(list), "account"))
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -90,7 +91,7 @@ func removeAccounts(o *cmdutil.Options, c *cobra.Command, args []string, f remov
 		action = "Would remove"
 	}
 	fmt.Fprintf(o.StatusWriter(c), "%s %s, including stored definitions and kubeconfigs:\n", action,
-		output.Pluralize(len(dynamic), "dynamic account"))
+		english.Pluralize(len(dynamic), "dynamic account"))
 	return printChangeResults(o, c, response.GetResults(), f.waitTimeout, f.dryRun)
 }
 
@@ -115,7 +116,7 @@ func resolveAccountsToRemove(o *cmdutil.Options, c *cobra.Command, args []string
 	}
 	if len(skipped) > 0 {
 		cmdutil.Warnf(c, "skipped %s (%s); add --include-dynamic to remove dynamic accounts by pattern",
-			output.Pluralize(len(skipped), "dynamic account"), output.TruncateList(skipped))
+			english.Pluralize(len(skipped), "dynamic account"), output.TruncateList(skipped))
 	}
 	names := slices.DeleteFunc(slices.Clone(args), isPattern)
 	if len(names) < len(args) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -67,7 +68,7 @@ func checkResync(warnings io.Writer, account string, response *adminv1.ResyncAcc
 	}
 	if failures := response.GetListFailures(); len(failures) > 0 {
 		return fmt.Errorf("account %q: %s failed, so those resources may be out of date or missing in the cache",
-			account, output.Pluralize(len(failures), "list"))
+			account, english.Pluralize(len(failures), "list"))
 	}
 	for _, g := range response.GetGroups() {
 		if g.GetGaveUp() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -39,7 +40,7 @@ func printProgress(w io.Writer, progress *adminv1.RotationProgress, now time.Tim
 	output.PrintRow(w, "Next step", next)
 	all := progress.GetClients()
 	pending := pendingClients(progress)
-	output.PrintRow(w, "Ready", fmt.Sprintf("%d of %s", len(all)-len(pending), output.Pluralize(len(all), "client")))
+	output.PrintRow(w, "Ready", fmt.Sprintf("%d of %s", len(all)-len(pending), english.Pluralize(len(all), "client")))
 	if len(pending) > 0 {
 		fmt.Fprintln(w)
 		printClients(w, pending)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -75,31 +75,27 @@ func (p printer) printVariant(v diff.Variant) {
 
 // formatAccounts counts the accounts of a variant, and also names them if named is true or the output is wide.
 func (p printer) formatAccounts(v diff.Variant, named bool) string {
-	count, names := output.Pluralize(v.AccountCount, "cluster"), v.Accounts
+	count, names := english.Pluralize(v.AccountCount, "cluster"), v.Accounts
 	if !p.wide {
 		if !named {
 			return count
 		}
 		names = names[:min(len(names), maxNamedAccounts)]
 	}
-	list := strings.Join(names, ", ")
-	if v.AccountCount > len(names) {
-		list += fmt.Sprintf(" and %d more", v.AccountCount-len(names))
-	}
-	return count + " (" + list + ")"
+	return count + " (" + english.PartialList(names, len(names), v.AccountCount) + ")"
 }
 
 func (p printer) printTotals(noun string, unchanged int) {
 	r := p.report
 	if r.OmittedResources > 0 {
-		fmt.Fprintf(p.w, "Not shown: %s.\n", output.Pluralize(r.OmittedResources, "more resource"))
+		fmt.Fprintf(p.w, "Not shown: %s.\n", english.Pluralize(r.OmittedResources, "more resource"))
 	}
 	compared := r.AccountCount
 	for _, v := range r.NotCompared {
 		compared -= v.AccountCount
 	}
-	resources := output.Pluralize(len(r.Resources)+r.OmittedResources, "resource")
-	switch clusters := output.Pluralize(r.AccountCount, "cluster"); {
+	resources := english.Pluralize(len(r.Resources)+r.OmittedResources, "resource")
+	switch clusters := english.Pluralize(r.AccountCount, "cluster"); {
 	case !r.HasChanges && !r.Incomplete:
 		fmt.Fprintf(p.w, "No %s in %s (%s).\n", noun, clusters, resources)
 	case compared == 0:

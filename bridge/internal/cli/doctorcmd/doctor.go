@@ -21,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -103,7 +104,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 	if errorCount == 0 {
 		return nil
 	}
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, english.Pluralize(errorCount, "error"))
 }
 
 func printFindings(w io.Writer, response *adminv1.DiagnoseResponse, all []doctor.Finding, showAll bool) {
@@ -132,7 +133,7 @@ func printFindings(w io.Writer, response *adminv1.DiagnoseResponse, all []doctor
 		hint = ""
 	}
 	fmt.Fprintf(w, "%s, %s, %d ok, %d skipped%s.\n",
-		output.Pluralize(count[doctor.Fault], "error"), output.Pluralize(count[doctor.Warning], "warning"), count[doctor.OK],
+		english.Pluralize(count[doctor.Fault], "error"), english.Pluralize(count[doctor.Warning], "warning"), count[doctor.OK],
 		count[doctor.Skipped], hint)
 }
 

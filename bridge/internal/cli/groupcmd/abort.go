@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -69,7 +70,7 @@ func printAbortedRollouts(w io.Writer, group string, response *adminv1.AbortRoll
 			line = "Stopping the rollback of rollout " + id
 		} else if i >= 0 {
 			changed, total := rolloutview.CountChangedMembers(rollouts[i])
-			line += fmt.Sprintf(" (%s): %d of %s changed", rolloutview.DescribeChange(rollouts[i]), changed, output.Pluralize(total, "cluster"))
+			line += fmt.Sprintf(" (%s): %d of %s changed", rolloutview.DescribeChange(rollouts[i]), changed, english.Pluralize(total, "cluster"))
 		}
 		fmt.Fprintf(w, "%s.\n%s\n\n", output.OneLine(line), describeAbortEffect(effect, group, id))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -74,7 +75,7 @@ func runningOrLatestRollouts(list []*adminv1.Rollout) []*adminv1.Rollout {
 // no attention, it returns only their number.
 func formatMembers(s rolloutview.MemberSet) string {
 	if len(s.Names) > maxListedMembers && !s.NeedsAttention() {
-		return output.Pluralize(len(s.Names), "cluster")
+		return english.Pluralize(len(s.Names), "cluster")
 	}
 	return output.TruncateList(s.Names)
 }
@@ -95,7 +96,7 @@ func printRollout(o *cmdutil.Options, w io.Writer, r *adminv1.Rollout, now time.
 	if !rolloutview.IsRunning(r) {
 		output.PrintRow(w, "DURATION", humantime.FormatShort(r.GetUpdated().AsTime().Sub(r.GetStarted().AsTime())))
 	}
-	output.PrintRow(w, "CHANGED", fmt.Sprintf("%d of %s", changed, output.Pluralize(total, "cluster")))
+	output.PrintRow(w, "CHANGED", fmt.Sprintf("%d of %s", changed, english.Pluralize(total, "cluster")))
 	printWaveSettings(w, r)
 	if total == 0 {
 		return

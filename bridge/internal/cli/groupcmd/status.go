@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -187,7 +188,7 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 			lines = append(lines, prefix+"soaking, "+rolloutview.DescribeSoak(r, wave))
 		} else if started {
 			lines = append(lines, fmt.Sprintf("%s%d of %s done", prefix, done,
-				output.Pluralize(len(wave.GetMembers()), "cluster")))
+				english.Pluralize(len(wave.GetMembers()), "cluster")))
 		}
 	}
 	if reason := r.GetReason(); rolloutview.IsRunning(r) && reason != "" {

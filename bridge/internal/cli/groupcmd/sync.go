@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -72,7 +73,7 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%s of group %s cannot be synced", output.Pluralize(failed, "cluster"), request.GetGroup())
+		return fmt.Errorf("%s of group %s cannot be synced", english.Pluralize(failed, "cluster"), request.GetGroup())
 	}
 	return nil
 }
@@ -107,13 +108,13 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 	if hasRows {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "%d of %s already in sync (%s)", inSync, output.Pluralize(len(r.GetAccounts()), "cluster"),
-		output.Pluralize(int(r.GetObjects())-len(r.GetOutdated()), "resource"))
+	fmt.Fprintf(w, "%d of %s already in sync (%s)", inSync, english.Pluralize(len(r.GetAccounts()), "cluster"),
+		english.Pluralize(int(r.GetObjects())-len(r.GetOutdated()), "resource"))
 	if len(r.GetOutdated()) == 0 {
 		fmt.Fprintln(w, ".")
 		return
 	}
-	fmt.Fprintf(w, "; skipped %s:\n", output.Pluralize(len(r.GetOutdated()), "outdated resource"))
+	fmt.Fprintf(w, "; skipped %s:\n", english.Pluralize(len(r.GetOutdated()), "outdated resource"))
 	printOutdatedCauses(w, r)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -76,6 +77,6 @@ func printResults(o *cmdutil.Options, w io.Writer, r *adminv1.SearchResourcesRes
 			m.GetApplication(), strings.Join(m.GetImages(), ",")), m.GetReason())...)
 	}
 	if isEmpty {
-		fmt.Fprintf(w, "No matches in %s.\n", output.Pluralize(int(r.GetStatus().GetIndexedAccounts()), "account"))
+		fmt.Fprintf(w, "No matches in %s.\n", english.Pluralize(int(r.GetStatus().GetIndexedAccounts()), "account"))
 	}
 }

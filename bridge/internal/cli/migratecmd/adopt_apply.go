@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -85,7 +86,7 @@ func (w *adoptRun) run(size uint32) error {
 			return err
 		}
 		fmt.Fprintf(w.opts.StatusWriter(w.cmd), "%d of %d migrated: %s usable after %s, healthy for %s.\n", w.migratedCount(),
-			len(w.readyAccounts), output.Pluralize(count, "account"), usable.Round(100*time.Millisecond),
+			len(w.readyAccounts), english.Pluralize(count, "account"), usable.Round(100*time.Millisecond),
 			w.monitorPeriod)
 	}
 	return nil
@@ -102,7 +103,7 @@ func (w *adoptRun) verifyEarlierWaves(size uint32) error {
 		return err
 	}
 	fmt.Fprintf(w.opts.StatusWriter(w.cmd), "Resuming: %s already migrated and usable, last wave healthy for %s.\n",
-		output.Pluralize(count, "account"), w.monitorPeriod)
+		english.Pluralize(count, "account"), w.monitorPeriod)
 	return nil
 }
 
@@ -175,7 +176,7 @@ func (w *adoptRun) printSummary(plan *adminv1.PlanMigrationResponse, alreadyMigr
 		len(plan.GetSteps())-len(w.readyAccounts)-alreadyMigrated, w.operationCount)
 	printAccounts := func(names []string, status string) {
 		if len(names) > 0 {
-			fmt.Fprintf(out, "%s %s: %s.\n", output.Pluralize(len(names), "account"), status,
+			fmt.Fprintf(out, "%s %s: %s.\n", english.Pluralize(len(names), "account"), status,
 				output.OneLine(output.TruncateList(slices.Sorted(slices.Values(names)))))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -36,7 +37,7 @@ func (n planCounts) blockedError() error {
 		return nil
 	}
 	return cmdutil.NewError(cmdutil.ExitCheckFailed,
-		output.Pluralize(n.blocked, "account")+" blocked; --apply skips blocked accounts")
+		english.Pluralize(n.blocked, "account")+" blocked; --apply skips blocked accounts")
 }
 
 // printPlanTable writes one row for each account. It writes nothing for an empty plan.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -284,7 +285,7 @@ match an account, the longest one applies. In-progress operations are not affect
   fairlead operations mode 'prod-*' distributed`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 0 && len(args) != 2 {
-				return fmt.Errorf("expected either no arguments or two (a pattern and a mode), got %s", output.Pluralize(len(args), "argument"))
+				return fmt.Errorf("expected either no arguments or two (a pattern and a mode), got %s", english.Pluralize(len(args), "argument"))
 			}
 			return nil
 		},

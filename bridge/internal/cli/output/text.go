@@ -5,7 +5,6 @@
 package output
 
 import (
-	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -13,15 +12,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
 )
-
-func Pluralize(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
 
 // TimeLayout is the format for times in the user's time zone.
 const TimeLayout = "2006-01-02 15:04 MST"
@@ -79,8 +72,5 @@ func FormatUntil(t *timestamppb.Timestamp, now time.Time) string {
 // TruncateList returns the first few items of a list and the number of remaining items.
 func TruncateList(list []string) string {
 	const maxItems = 5
-	if len(list) <= maxItems {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:maxItems], ", "), len(list)-maxItems)
+	return english.List(list, maxItems)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/uninstall"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -160,7 +161,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", output.Pluralize(released, "account"),
+		fmt.Fprintf(out, "Released %s; %d failed. Run the same command again to retry.\n", english.Pluralize(released, "account"),
 			len(failed))
 		return errors.Join(failed...)
 	}
@@ -170,7 +171,7 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 		fmt.Fprint(out, pollingNotice)
 	}
 	fmt.Fprintf(out, "Released %s. Next, remove the plugin and the bridges from the Clouddriver pods, then run:\n  %s\n",
-		output.Pluralize(released, "account"), next)
+		english.Pluralize(released, "account"), next)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/upgrade"
+	"github.com/fairlead/fairlead/internal/english"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -68,5 +69,5 @@ func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
 	if err != nil || errorCount == 0 {
 		return err
 	}
-	return cmdutil.NewError(cmdutil.ExitCheckFailed, output.Pluralize(errorCount, "error"))
+	return cmdutil.NewError(cmdutil.ExitCheckFailed, english.Pluralize(errorCount, "error"))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -192,8 +193,5 @@ func describePlan(ctx context.Context, p *plan.Plan) string {
 	})
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
 	_, _, target := operations.VerbAndTarget(ctx, steps[main].Op)
-	if len(steps) > 1 {
-		target += fmt.Sprintf(" and %d more", len(steps)-1)
-	}
-	return target
+	return english.AndMore(target, len(steps)-1)
 }

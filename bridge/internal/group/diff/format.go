@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -34,10 +35,10 @@ func (r *Report) Summary() (lines []string) {
 		lines = append(lines, "unchanged: "+formatList(unchanged, len(unchanged)))
 	}
 	if omitted > 0 {
-		lines = append(lines, "not shown: "+pluralize(omitted, "more resource"))
+		lines = append(lines, "not shown: "+english.Pluralize(omitted, "more resource"))
 	}
 	for _, v := range r.NotCompared {
-		lines = append(lines, fmt.Sprintf("not compared: %s: %s (%s)", pluralize(v.AccountCount, "cluster"),
+		lines = append(lines, fmt.Sprintf("not compared: %s: %s (%s)", english.Pluralize(v.AccountCount, "cluster"),
 			v.Reason(), formatList(v.Accounts, v.AccountCount)))
 	}
 	return lines
@@ -46,7 +47,7 @@ func (r *Report) Summary() (lines []string) {
 func (r *Report) summarize(resource Resource) string {
 	parts := make([]string, len(resource.Variants))
 	for i, v := range resource.Variants {
-		parts[i] = pluralize(v.AccountCount, "cluster") + ": " + v.Summary()
+		parts[i] = english.Pluralize(v.AccountCount, "cluster") + ": " + v.Summary()
 		if !r.IsMajority(v) {
 			parts[i] += " (" + formatList(v.Accounts, v.AccountCount) + ")"
 		}
@@ -96,7 +97,7 @@ func (v Variant) Details() (lines []string) {
 		}
 	}
 	if v.OmittedChanges > 0 {
-		lines = append(lines, pluralize(v.OmittedChanges, "more field"))
+		lines = append(lines, english.Pluralize(v.OmittedChanges, "more field"))
 	}
 	return lines
 }
@@ -147,18 +148,7 @@ func FormatRef(ref plan.Ref) string {
 
 // formatList names the first items of a list with total items.
 func formatList(items []string, total int) string {
-	items = items[:min(len(items), maxNamedItems)]
-	if total > len(items) {
-		return fmt.Sprintf("%s and %d more", strings.Join(items, ", "), total-len(items))
-	}
-	return strings.Join(items, ", ")
-}
-
-func pluralize(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
+	return english.PartialList(items, maxNamedItems, total)
 }
 
 // withoutRepository returns only the tags of two images from the same repository, and otherwise the images.

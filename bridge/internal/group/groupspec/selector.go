@@ -1,11 +1,11 @@
 package groupspec
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
@@ -48,11 +48,8 @@ func (s *WaveSelector) matches(name string, labels map[string]string) bool {
 func (s *WaveSelector) String() string {
 	const maxListedPatterns = 3
 	var parts []string
-	if n := len(s.Accounts); n > maxListedPatterns {
-		parts = append(parts, fmt.Sprintf("accounts %s and %d more", strings.Join(s.Accounts[:maxListedPatterns], ", "),
-			n-maxListedPatterns))
-	} else if n > 0 {
-		parts = append(parts, "accounts "+strings.Join(s.Accounts, ", "))
+	if len(s.Accounts) > 0 {
+		parts = append(parts, "accounts "+english.List(s.Accounts, maxListedPatterns))
 	}
 	for _, label := range slices.Sorted(maps.Keys(s.Labels)) {
 		parts = append(parts, "label "+label+"="+s.Labels[label])

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/permission"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -52,9 +53,7 @@ func (d *Directory) Authorize(ctx context.Context, a Action, members ...string) 
 		return nil
 	}
 	user, target := cmp.Or(caller.User, "anonymous"), fmt.Sprintf("member account %q", denied[0])
-	if len(denied) > 1 {
-		target += fmt.Sprintf(" and %d more", len(denied)-1)
-	}
+	target = english.AndMore(target, len(denied)-1)
 	if caller.Access.GetSource() == clouddriverv1.UserAccess_SOURCE_UNSPECIFIED {
 		return fmt.Errorf("cannot check the %s permission of user %.253q on %s: %w", a.permission(), user, target,
 			ErrRolesUnknown)

@@ -1,9 +1,9 @@
 package rollback
 
 import (
-	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // This file names the next step after an incomplete rollback.
@@ -73,8 +73,5 @@ func (r *Report) NameMembers(matches func(MemberResult) bool) string {
 			names = append(names, m.Name)
 		}
 	}
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return strings.Join(names, ", ")
+	return english.List(names, maxNames)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/english"
 )
 
 // This file defines the result of a rollback. A result is stored unencrypted, so it must not quote a Secret.
@@ -286,11 +287,8 @@ func (m MemberResult) plainObjects(state ObjectState) string {
 	if len(names) > maxNames {
 		names = append(names[:maxNames], fmt.Sprintf("%d more", len(names)-maxNames))
 	}
-	switch {
-	case count == 1:
-		names = append(names, "1 "+noun)
-	case count > 1:
-		names = append(names, fmt.Sprintf("%d %ss", count, noun))
+	if count > 0 {
+		names = append(names, english.Pluralize(count, noun))
 	}
 	return strings.Join(names, ", ")
 }
