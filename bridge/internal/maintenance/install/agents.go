@@ -28,29 +28,32 @@ const (
 type agentAccess struct {
 	serviceName        string
 	coexistsWithArmory bool
-	advertiseAddress   string
-	tlsNames           []string
+	// advertiseAddress consists of the host and the port.
+	advertiseAddress, host string
+	port                   int
+	// needsDNSRecord is true if the user requested a load balancer, and must point the host at it.
+	needsDNSRecord bool
+	tlsNames       []string
 	// serviceSpec holds only the Service's type and its load balancer fields.
 	serviceSpec corev1.ServiceSpec
 	annotations map[string]string
 }
 
-func (p *plan) resolveAgentAccess(ctx context.Context) error {
-	a := &p.agentAccess
-	p.resolveAgentService()
-	internal := a.serviceName + "." + p.namespace
+func (a *agentAccess) resolve(ctx context.Context, s *sources, bridgeConfig []byte) error {
+	a.resolveAgentService(s)
+	internal := a.serviceName + "." + s.namespace
 	internalNames := []string{internal + ".svc", internal + ".svc.cluster.local", internal, a.serviceName}
 	var previousNames []string
-	if names := p.previousBridge.envValue(agentTLSNamesEnvVar); names != "" {
+	if names := s.previousBridge.envValue(agentTLSNamesEnvVar); names != "" {
 		previousNames = strings.Split(strings.ReplaceAll(names, " ", ""), ",")
 	}
 
-	address, source := p.AgentAddress, "--agent-address"
+	address, source := s.AgentAddress, "--agent-address"
 	if address == "" {
-		address, source = p.configuredAdvertiseAddress(), "the bridge configuration"
+		address, source = configuredAdvertiseAddress(bridgeConfig), "the bridge configuration"
 	}
-	if address == "" && p.previousBridge.isStandalone() == p.standalone {
-		address, source = p.previousBridge.envValue(advertiseAddressEnvVar), previousBridgeSource
+	if address == "" && s.previousBridge.isStandalone() == s.standalone {
+		address, source = s.previousBridge.envValue(advertiseAddressEnvVar), previousBridgeSource
 		if address == "" && len(previousNames) > 0 {
 			address = previousNames[0]
 		}
@@ -59,89 +62,90 @@ func (p *plan) resolveAgentAccess(ctx context.Context) error {
 	if !ok {
 		host, port, source = internalNames[0], agentPort, "the Service for agents"
 	}
+	a.host, a.port = host, port
 	a.advertiseAddress = net.JoinHostPort(host, strconv.Itoa(port))
-	p.recordSetting("Agent address", a.advertiseAddress, source)
+	s.recordSetting("Agent address", a.advertiseAddress, source)
 	// Keep the previous TLS names, because installed agents still verify the bridge's certificate against them.
-	for _, name := range slices.Concat([]string{host}, p.TLSNames, previousNames, internalNames) {
+	for _, name := range slices.Concat([]string{host}, s.TLSNames, previousNames, internalNames) {
 		if !slices.Contains(a.tlsNames, name) {
 			a.tlsNames = append(a.tlsNames, name)
 		}
 	}
 
-	if err := p.resolveLoadBalancer(ctx); err != nil {
+	if err := a.resolveLoadBalancer(ctx, s); err != nil {
 		return err
 	}
 	switch isInternal := slices.Contains(internalNames, host); {
-	case isInternal && len(p.LoadBalancerSourceRanges) > 0:
+	case isInternal && len(s.LoadBalancerSourceRanges) > 0:
 		return invalidOptionf("--load-balancer-source-range requires --agent-address; specify the DNS name that you will " +
 			"point at the load balancer")
 	case isInternal:
-		p.warn("Only agents in Spinnaker's cluster can reach %s. For other clusters, pass --agent-address and "+
+		s.warn("Only agents in Spinnaker's cluster can reach %s. For other clusters, pass --agent-address and "+
 			"--load-balancer-source-range.", a.advertiseAddress)
-	case a.serviceSpec.Type == "" && p.AgentAddress != "":
-		p.warn("Route %s to port %d of Service %s with TLS passthrough, or pass --load-balancer-source-range to create "+
+	case a.serviceSpec.Type == "" && s.AgentAddress != "":
+		s.warn("Route %s to port %d of Service %s with TLS passthrough, or pass --load-balancer-source-range to create "+
 			"a load balancer.", a.advertiseAddress, agentPort, a.serviceName)
 	}
 	return nil
 }
 
-func (p *plan) resolveAgentService() {
-	a, source := &p.agentAccess, ""
+func (a *agentAccess) resolveAgentService(s *sources) {
+	var source string
 	switch {
-	case p.standalone:
+	case s.standalone:
 		a.serviceName = standaloneServiceName
 		return
-	case p.CoexistWithArmory != nil:
-		a.coexistsWithArmory, source = *p.CoexistWithArmory, "--beside-armory"
-	case p.previousBridge.envValue(listenAddressEnvVar) == ":"+strconv.Itoa(armoryCoexistencePort):
+	case s.CoexistWithArmory != nil:
+		a.coexistsWithArmory, source = *s.CoexistWithArmory, "--beside-armory"
+	case s.previousBridge.envValue(listenAddressEnvVar) == ":"+strconv.Itoa(armoryCoexistencePort):
 		a.coexistsWithArmory, source = true, previousBridgeSource
-	case p.clouddriverConfig != nil:
-		a.coexistsWithArmory = p.clouddriverConfig.isTrue("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled") ||
-			p.clouddriverConfig.isTrue("armory.kubesvc.enabled")
+	case s.clouddriverConfig != nil:
+		a.coexistsWithArmory = s.clouddriverConfig.isTrue("spinnaker.extensibility.plugins.Armory.Kubesvc.enabled") ||
+			s.clouddriverConfig.isTrue("armory.kubesvc.enabled")
 		source = "Clouddriver's configuration"
 	}
 	a.serviceName = sidecarServiceName
 	if a.coexistsWithArmory {
 		a.serviceName = armoryCoexistenceServiceName
-		p.recordSetting("Armory Scale Agent", "keeps port 9091 and Service "+sidecarServiceName, source)
+		s.recordSetting("Armory Scale Agent", "keeps port 9091 and Service "+sidecarServiceName, source)
 	}
 }
 
 // configuredAdvertiseAddress returns agents.advertise from the bridge configuration, or "" if it is not set. The
 // generated manifests must copy this value to FAIRLEAD_AGENTS_ADVERTISE, because that variable overrides the setting.
-func (p *plan) configuredAdvertiseAddress() string {
+func configuredAdvertiseAddress(bridgeConfig []byte) string {
 	var config struct{ Agents struct{ Advertise string } }
-	if yaml.Unmarshal(p.bridgeConfig, &config) != nil {
+	if yaml.Unmarshal(bridgeConfig, &config) != nil {
 		return ""
 	}
 	return config.Agents.Advertise
 }
 
-func (p *plan) resolveLoadBalancer(ctx context.Context) error {
-	a := &p.agentAccess
+func (a *agentAccess) resolveLoadBalancer(ctx context.Context, s *sources) error {
 	a.annotations = map[string]string{}
 	source := "--load-balancer-source-range"
-	if p.previousBridge != nil {
+	if s.previousBridge != nil {
 		var live corev1.Service
-		if _, err := p.cluster.get(ctx, p.namespace, "services", a.serviceName, &live); err != nil {
+		if _, err := s.cluster.get(ctx, s.namespace, "services", a.serviceName, &live); err != nil {
 			return err
 		}
 		maps.Copy(a.annotations, live.Annotations)
 		delete(a.annotations, corev1.LastAppliedConfigAnnotation)
 		delete(a.annotations, existingKeyAnnotation)
-		if s := live.Spec; s.Type == corev1.ServiceTypeLoadBalancer || s.Type == corev1.ServiceTypeNodePort {
-			a.serviceSpec = corev1.ServiceSpec{Type: s.Type, LoadBalancerSourceRanges: s.LoadBalancerSourceRanges,
-				LoadBalancerClass: s.LoadBalancerClass, LoadBalancerIP: s.LoadBalancerIP,
-				ExternalTrafficPolicy: s.ExternalTrafficPolicy}
+		if spec := live.Spec; spec.Type == corev1.ServiceTypeLoadBalancer ||
+			spec.Type == corev1.ServiceTypeNodePort {
+			a.serviceSpec = corev1.ServiceSpec{Type: spec.Type, LoadBalancerSourceRanges: spec.LoadBalancerSourceRanges,
+				LoadBalancerClass: spec.LoadBalancerClass, LoadBalancerIP: spec.LoadBalancerIP,
+				ExternalTrafficPolicy: spec.ExternalTrafficPolicy}
 		}
 	}
-	for _, annotation := range p.ServiceAnnotations {
+	for _, annotation := range s.ServiceAnnotations {
 		key, value, _ := strings.Cut(annotation, "=")
 		a.annotations[key] = value
 	}
-	if len(p.LoadBalancerSourceRanges) > 0 {
+	if a.needsDNSRecord = len(s.LoadBalancerSourceRanges) > 0; a.needsDNSRecord {
 		a.serviceSpec.Type, a.serviceSpec.LoadBalancerSourceRanges = corev1.ServiceTypeLoadBalancer,
-			p.LoadBalancerSourceRanges
+			s.LoadBalancerSourceRanges
 	} else {
 		source = "the installed Service"
 	}
@@ -149,27 +153,27 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 		return nil
 	}
 	ranges := a.serviceSpec.LoadBalancerSourceRanges
-	p.recordSetting("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
+	s.recordSetting("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
 	isOpen := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
 	if len(ranges) == 0 || slices.ContainsFunc(ranges, isOpen) {
-		p.warn("The load balancer accepts connections from any address. Unless an annotation makes it internal, most " +
+		s.warn("The load balancer accepts connections from any address. Unless an annotation makes it internal, most " +
 			"clouds expose it to the internet.")
 	} else if len(a.annotations) == 0 {
-		p.warn("Most clouds give a load balancer a public address, which only your source ranges can connect to. For an " +
-			"internal address, pass your cloud's annotation with --service-annotation.")
+		s.warn("Most clouds give a load balancer a public address, which only your source ranges can connect to. For an " +
+			"internal address, pass your cloud'spec annotation with --service-annotation.")
 	}
 	return nil
 }
 
 // editAgentService applies the plan to the Service that agents connect to.
-func (p *plan) editAgentService(service *yaml.Node) {
-	a := p.agentAccess
+func (c *customizer) editAgentService(service *yaml.Node) {
+	a := c.agentAccess
 	spec := nodeAt(service, "spec")
 	setKey(nodeAt(service, "metadata"), "name", scalarNode(a.serviceName))
 	for _, key := range slices.Sorted(maps.Keys(a.annotations)) {
 		setKey(ensureMapping(service, "metadata", "annotations"), key, quotedScalar(a.annotations[key]))
 	}
-	if p.encryptionKey.needsExistingKeyAnnotation {
+	if c.encryptionKey.needsExistingKeyAnnotation {
 		setKey(ensureMapping(service, "metadata", "annotations"), existingKeyAnnotation, quotedScalar("true"))
 	}
 	if a.coexistsWithArmory {
@@ -191,12 +195,11 @@ func (p *plan) editAgentService(service *yaml.Node) {
 	if a.serviceSpec.ExternalTrafficPolicy != "" {
 		setKey(spec, "externalTrafficPolicy", scalarNode(string(a.serviceSpec.ExternalTrafficPolicy)))
 	}
-	if _, port, _ := splitAddress(a.advertiseAddress); port != agentPort &&
-		a.serviceSpec.Type == corev1.ServiceTypeLoadBalancer {
+	if a.port != agentPort && a.serviceSpec.Type == corev1.ServiceTypeLoadBalancer {
 		ports := nodeAt(spec, "ports")
 		external := cloneNode(ports.Content[0])
 		setKey(external, "name", scalarNode("external"))
-		setKey(external, "port", numberNode(int64(port)))
+		setKey(external, "port", numberNode(int64(a.port)))
 		ports.Content = append(ports.Content, external)
 	}
 }

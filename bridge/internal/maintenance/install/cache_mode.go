@@ -39,8 +39,8 @@ func (c cacheSettings) isPolling() bool { return c.mode == config.CacheModePolli
 
 func (c cacheSettings) wasPolling() bool { return c.installedMode == config.CacheModePolling }
 
-// cacheKind returns where Clouddriver keeps its cache. It accepts a nil receiver.
-func (c *springConfig) cacheKind() cacheKind {
+// detectCacheKind returns where Clouddriver keeps its cache. It accepts a nil configuration.
+func detectCacheKind(c *springConfig) cacheKind {
 	switch {
 	case c == nil:
 		return unknownCache
@@ -52,18 +52,17 @@ func (c *springConfig) cacheKind() cacheKind {
 	return redisCache
 }
 
-// resolveCacheMode selects the mode from the flag, the bridge configuration, the installed bridge or Clouddriver's
+// resolve selects the mode from the flag, the bridge configuration, the installed bridge or Clouddriver's
 // settings. An upgrade never leaves polling mode by itself, because SQL mode may need another database.
-func (p *plan) resolveCacheMode() error {
+func (c *cacheSettings) resolve(s *sources, bridgeConfig []byte) error {
 	const setting = "Cache mode"
-	c := &p.cache
-	if c.clouddriver = p.clouddriverConfig.cacheKind(); p.clouddriverConfig != nil && p.clouddriverConfig.err != nil {
-		return p.clouddriverConfig.err
+	if c.clouddriver = detectCacheKind(s.clouddriverConfig); s.clouddriverConfig != nil && s.clouddriverConfig.err != nil {
+		return s.clouddriverConfig.err
 	}
-	configured := configuredValue(p.bridgeConfig, "cache", "mode")
-	installed, source, isUpgrade := p.installedVariable(cacheModeEnvVar)
+	configured := configuredValue(bridgeConfig, "cache", "mode")
+	installed, source, isUpgrade := s.installedVariable(cacheModeEnvVar)
 	if isUpgrade {
-		installedConfig, err := p.readSecretOrConfigMap(objectRef{configMapKind, bridgeConfigMap})
+		installedConfig, err := s.readSecretOrConfigMap(objectRef{kind: configMapKind, name: bridgeConfigMap})
 		if err != nil {
 			return err
 		}
@@ -71,12 +70,12 @@ func (p *plan) resolveCacheMode() error {
 			config.CacheModeSQL)
 	}
 	switch {
-	case p.CacheMode != "":
-		c.mode, source = p.CacheMode, "--cache-mode"
+	case s.CacheMode != "":
+		c.mode, source = s.CacheMode, "--cache-mode"
 		if configured != "" && configured != c.mode {
-			p.warn("--cache-mode overrides cache.mode in the bridge configuration. Remove that setting.")
+			s.warn("--cache-mode overrides cache.mode in the bridge configuration. Remove that setting.")
 		}
-	case configured != "" && (p.BridgeConfigFile != "" || installed == ""):
+	case configured != "" && (s.BridgeConfigFile != "" || installed == ""):
 		c.mode, source, installed = configured, "cache.mode in the bridge configuration", ""
 	case c.clouddriver == redisCache:
 		c.mode, source = config.CacheModePolling, "Clouddriver does not use its SQL cache"
@@ -86,7 +85,7 @@ func (p *plan) resolveCacheMode() error {
 		c.mode, source = config.CacheModeSQL, "Clouddriver uses its SQL cache"
 	default:
 		c.mode = config.CacheModeSQL
-		p.recordDefault(setting, c.mode, "--cache-mode")
+		s.recordDefault(setting, c.mode, "--cache-mode")
 		return nil
 	}
 	switch {
@@ -95,36 +94,36 @@ func (p *plan) resolveCacheMode() error {
 	case !c.isPolling() && c.clouddriver == redisCache:
 		return invalidOptionf("%s selects SQL mode, but the Clouddriver in %s keeps its cache in Redis (sql.enabled and "+
 			"sql.cache.enabled are not both true); pass --cache-mode polling, or move the cache first: %s", source,
-			p.configSource, sqlGuideURL)
+			s.configSource, sqlGuideURL)
 	}
 	// The variable overrides the bridge configuration, so omit it if that selects the same mode. Keep an installed
 	// variable, because some operators never remove one.
 	if installed != "" || c.mode != cmp.Or(configured, config.CacheModeSQL) {
 		c.variable = c.mode
 	}
-	p.recordSetting(setting, c.mode, source)
-	p.explainPolling()
+	s.recordSetting(setting, c.mode, source)
+	c.explainPolling(s)
 	return nil
 }
 
 // explainPolling adds notes about the limits of polling mode, and the way to SQL mode.
-func (p *plan) explainPolling() {
-	if !p.cache.isPolling() {
+func (c *cacheSettings) explainPolling(s *sources) {
+	if !c.isPolling() {
 		return
 	}
 	move := fmt.Sprintf("To move to SQL mode later, enable Clouddriver's SQL cache on the bridges' database (%s), and "+
 		"run this command again with --cache-mode sql.", sqlGuideURL)
-	if p.cache.clouddriver == sqlCache {
+	if c.clouddriver == sqlCache {
 		move = "Clouddriver uses its SQL cache. To move to SQL mode, run this command again with --cache-mode sql."
 	}
-	p.result.Notes = append(p.result.Notes, "In polling mode, "+doctor.PollingLimits+".",
+	s.Notes = append(s.Notes, "In polling mode, "+doctor.PollingLimits+".",
 		move+" Agents need no change.")
 }
 
 // uninstallVariables returns the variables of the uninstall Job, which does not read the bridge configuration.
-func (p *plan) uninstallVariables() []envVar {
-	if p.cache.isPolling() {
-		return append(p.databaseVariables(), envVar{cacheModeEnvVar, p.cache.mode})
+func (c *customizer) uninstallVariables() []envVar {
+	if c.cache.isPolling() {
+		return append(c.databaseVariables(), envVar{cacheModeEnvVar, c.cache.mode})
 	}
-	return p.databaseVariables()
+	return c.databaseVariables()
 }

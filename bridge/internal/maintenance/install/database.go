@@ -36,7 +36,7 @@ type databaseSettings struct {
 // addToGeneratedSecret adds a value to the generated database Secret and returns a reference to the value.
 func (d *databaseSettings) addToGeneratedSecret(key string, value []byte) *secretKeyRef {
 	d.generatedSecretData[key] = value
-	return &secretKeyRef{databaseSecretName, key}
+	return &secretKeyRef{secret: databaseSecretName, key: key}
 }
 
 // secretMountPath returns the directory at which containers mount a Secret.
@@ -47,22 +47,29 @@ func secretMountPath(secret string) string {
 	return path.Join("/etc/fairlead-secrets", secret)
 }
 
-func (s secretKeyRef) mountedFilePath() string { return path.Join(secretMountPath(s.secret), s.key) }
+// databaseResolver selects and checks the database connection.
+type databaseResolver struct {
+	*sources
+	cache     cacheSettings
+	keyExists bool
+	database  *databaseSettings
+}
 
-func (p *plan) resolveDatabase() error {
-	p.database.generatedSecretData = map[string][]byte{}
-	for _, step := range []func() error{p.resolveDSN, p.resolvePassword, p.resolveCA} {
+func (d *databaseSettings) resolve(s *sources, cache cacheSettings, keyExists bool) error {
+	r := &databaseResolver{sources: s, cache: cache, keyExists: keyExists, database: d}
+	d.generatedSecretData = map[string][]byte{}
+	for _, step := range []func() error{r.resolveDSN, r.resolvePassword, r.resolveCA} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	if p.clouddriverConfig != nil {
-		if namespace := p.clouddriverConfig.get("sql.table-namespace"); namespace.text != "" {
-			p.database.tableNamespace = namespace.text
-			p.recordSetting("Table namespace", namespace.text, namespace.origin)
+	if r.clouddriverConfig != nil {
+		if namespace := r.clouddriverConfig.get("sql.table-namespace"); namespace.text != "" {
+			d.tableNamespace = namespace.text
+			r.recordSetting("Table namespace", namespace.text, namespace.origin)
 		}
 	}
-	return p.checkDatabase()
+	return r.checkDatabase()
 }
 
 // defaultPoolPrefix finds the connection pool that Clouddriver's cache uses, and returns the prefix of the pool's
@@ -105,45 +112,45 @@ func isEncrypted(value string) bool {
 		strings.HasPrefix(value, "{cipher}")
 }
 
-func (p *plan) resolvePassword() (err error) {
+func (r *databaseResolver) resolvePassword() (err error) {
 	const setting = "Database password"
-	d := &p.database
+	d := r.database
 	switch {
-	case p.DatabasePasswordFile != "":
-		password, err := readPasswordFile(p.DatabasePasswordFile)
+	case r.DatabasePasswordFile != "":
+		password, err := readPasswordFile(r.DatabasePasswordFile)
 		d.passwordRef = d.addToGeneratedSecret(passwordSecretKey, password)
-		p.recordSetting(setting, "copied to Secret "+databaseSecretName, "--database-password-file")
+		r.recordSetting(setting, "copied to Secret "+databaseSecretName, "--database-password-file")
 		return err
-	case p.DatabasePasswordSecret != "":
-		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
-		d.passwordRef, err = p.referenceExistingSecret(setting, ref, "--database-password-secret")
-	case p.previousBridge.secretKeyForFileVariable(passwordFileEnvVar) != nil &&
-		dsnUser(p.installedDSN()) == dsnUser(d.dsn):
-		ref := *p.previousBridge.secretKeyForFileVariable(passwordFileEnvVar)
+	case r.DatabasePasswordSecret != "":
+		ref, _ := parseSecretKey(r.DatabasePasswordSecret)
+		d.passwordRef, err = r.referenceExistingSecret(setting, ref, "--database-password-secret")
+	case r.previousBridge.secretKeyForFileVariable(passwordFileEnvVar) != nil &&
+		dsnUser(r.installedDSN()) == dsnUser(d.dsn):
+		ref := *r.previousBridge.secretKeyForFileVariable(passwordFileEnvVar)
 		// An earlier run copied the password to the generated Secret, and the copy may be stale. Prefer the password in
 		// Clouddriver's configuration if it can be read.
 		if ref.secret == databaseSecretName {
-			if current, err := p.clouddriverPassword(); err == nil && (current.text != "" || current.secret != nil) {
-				return p.setDatabasePassword(setting, current)
+			if current, err := r.clouddriverPassword(); err == nil && (current.text != "" || current.secret != nil) {
+				return r.setDatabasePassword(setting, current)
 			}
 		}
-		d.passwordRef, err = p.referenceExistingSecret(setting, ref, previousBridgeSource)
-	case p.clouddriverConfig != nil:
-		password, err := p.clouddriverPassword()
+		d.passwordRef, err = r.referenceExistingSecret(setting, ref, previousBridgeSource)
+	case r.clouddriverConfig != nil:
+		password, err := r.clouddriverPassword()
 		if err != nil {
 			return err
 		}
-		return p.setDatabasePassword(setting, password)
+		return r.setDatabasePassword(setting, password)
 	default:
-		d.passwordRef = &secretKeyRef{databaseSecretName, passwordSecretKey}
-		if p.DatabaseCAFile != "" {
+		d.passwordRef = &secretKeyRef{secret: databaseSecretName, key: passwordSecretKey}
+		if r.DatabaseCAFile != "" {
 			return invalidOptionf("--database-ca-file: the password must be known too, because both go into Secret %s; %s",
 				databaseSecretName, passwordFlagsHint)
 		}
-		p.recordDefault(setting, d.passwordRef.String(), "--database-password-file")
-		p.prerequisites = append(p.prerequisites, Step{"Store the database password, unless the Secret exists",
-			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectlCommand(true),
-				databaseSecretName, passwordSecretKey)}})
+		r.recordDefault(setting, d.passwordRef.String(), "--database-password-file")
+		r.addStep("Store the database password, unless the Secret exists",
+			fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", r.kubectlCommand(true),
+				databaseSecretName, passwordSecretKey))
 	}
 	return err
 }
@@ -156,16 +163,16 @@ func dsnUser(text string) string {
 }
 
 // clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
-func (p *plan) clouddriverPassword() (springProperty, error) {
-	if !p.mayUseClouddriverPassword() {
+func (r *databaseResolver) clouddriverPassword() (springProperty, error) {
+	if !r.mayUseClouddriverPassword() {
 		return springProperty{}, invalidOptionf("cannot detect the password for the bridges' database, because it is not "+
 			"Clouddriver's database; %s", passwordFlagsHint)
 	}
-	user := dsnUser(p.database.dsn)
-	for _, account := range []string{p.clouddriverConfig.databaseUserPrefix(),
-		p.clouddriverConfig.defaultPoolPrefix(), "sql.migration"} {
+	user := dsnUser(r.database.dsn)
+	for _, account := range []string{r.clouddriverConfig.databaseUserPrefix(),
+		r.clouddriverConfig.defaultPoolPrefix(), "sql.migration"} {
 		// Ignore unresolvable placeholders in the URL, which is not needed if the user passed --database-dsn.
-		c := p.clouddriverConfig.ignoringErrors()
+		c := r.clouddriverConfig.ignoringErrors()
 		configuredUser, urlPassword := c.get(account+".user").text, ""
 		if url, err := dsn.Parse(c.get(account+".jdbcUrl").text, dsn.Settings{User: configuredUser}); err == nil {
 			configuredUser, urlPassword = url.User, url.Password
@@ -173,7 +180,7 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 		if configuredUser != user {
 			continue
 		}
-		c = p.clouddriverConfig.ignoringErrors()
+		c = r.clouddriverConfig.ignoringErrors()
 		password := c.getWithoutReadingSecret(account + ".password")
 		switch {
 		case c.err != nil:
@@ -192,45 +199,45 @@ func (p *plan) clouddriverPassword() (springProperty, error) {
 
 // setDatabasePassword sets the database password. If the password is in a Secret, the generated manifests refer to that
 // Secret. A literal password is copied to the generated database Secret.
-func (p *plan) setDatabasePassword(setting string, password springProperty) (err error) {
+func (r *databaseResolver) setDatabasePassword(setting string, password springProperty) (err error) {
 	switch {
 	case password.secret != nil:
-		p.database.passwordRef, err = p.referenceExistingSecret(setting, *password.secret, password.origin)
+		r.database.passwordRef, err = r.referenceExistingSecret(setting, *password.secret, password.origin)
 	case password.text == "":
-		p.recordSetting(setting, "none", "Clouddriver's configuration")
-		p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFlagsHint)
+		r.recordSetting(setting, "none", "Clouddriver's configuration")
+		r.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFlagsHint)
 	default:
-		p.database.passwordRef = p.database.addToGeneratedSecret(passwordSecretKey, []byte(password.text))
-		p.recordSetting(setting, "copied to Secret "+databaseSecretName, password.origin)
+		r.database.passwordRef = r.database.addToGeneratedSecret(passwordSecretKey, []byte(password.text))
+		r.recordSetting(setting, "copied to Secret "+databaseSecretName, password.origin)
 	}
 	return err
 }
 
-func (p *plan) resolveCA() (err error) {
+func (r *databaseResolver) resolveCA() (err error) {
 	const setting = "Database CA"
-	d := &p.database
+	d := r.database
 	switch {
-	case p.DatabaseCAFile != "":
+	case r.DatabaseCAFile != "":
 		if d.passwordRef != nil && d.passwordRef.secret == databaseSecretName &&
 			d.generatedSecretData[d.passwordRef.key] == nil {
 			return invalidOptionf("--database-ca-file: would overwrite Secret %s, which holds the password; use "+
 				"--database-password-file or --database-ca-secret", databaseSecretName)
 		}
-		bundle, err := readCAFile(p.DatabaseCAFile)
+		bundle, err := readCAFile(r.DatabaseCAFile)
 		d.caCertRef = d.addToGeneratedSecret(caCertSecretKey, bundle)
-		p.recordSetting(setting, "copied to Secret "+databaseSecretName, "--database-ca-file")
+		r.recordSetting(setting, "copied to Secret "+databaseSecretName, "--database-ca-file")
 		return err
-	case p.DatabaseCASecret != "":
-		ref, _ := parseSecretKey(p.DatabaseCASecret)
-		d.caCertRef, err = p.referenceExistingSecret(setting, ref, "--database-ca-secret")
-	case p.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil:
-		d.caCertRef, err = p.referenceExistingSecret(setting, *p.previousBridge.secretKeyForFileVariable(caFileEnvVar),
+	case r.DatabaseCASecret != "":
+		ref, _ := parseSecretKey(r.DatabaseCASecret)
+		d.caCertRef, err = r.referenceExistingSecret(setting, ref, "--database-ca-secret")
+	case r.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil:
+		d.caCertRef, err = r.referenceExistingSecret(setting, *r.previousBridge.secretKeyForFileVariable(caFileEnvVar),
 			previousBridgeSource)
 	case d.trustStoreOption != "":
-		p.warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
+		r.warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
 			"Pass --database-ca-file with those CAs in PEM format.", d.trustStoreOption)
 	case strings.Contains(d.dsn, "tls=true"), strings.Contains(d.dsn, "sslmode=verify-full"):
-		p.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
+		r.warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
 			"Amazon RDS, pass --database-ca-file.")
 	}
 	return err
@@ -238,26 +245,26 @@ func (p *plan) resolveCA() (err error) {
 
 // referenceExistingSecret records that a setting comes from an existing Secret, and returns the reference. Except in
 // offline mode, it checks that the Secret contains the key.
-func (p *plan) referenceExistingSecret(setting string, ref secretKeyRef, source string) (*secretKeyRef, error) {
-	if ref.secret == keySecretName && !p.encryptionKey.alreadyExists {
+func (r *databaseResolver) referenceExistingSecret(setting string, ref secretKeyRef, source string) (*secretKeyRef, error) {
+	if ref.secret == keySecretName && !r.keyExists {
 		return nil, invalidOptionf("%s: Secret %s would contain only the new encryption key; use another Secret, or pass "+
 			"--existing-key if you created it", source, keySecretName)
 	}
-	data, err := p.readSecretOrConfigMap(objectRef{secretKind, ref.secret})
+	data, err := r.readSecretOrConfigMap(objectRef{kind: secretKind, name: ref.secret})
 	value, ok := data[ref.key]
 	switch {
 	case hasReason(err, Denied) && strings.HasPrefix(source, "--"):
-		p.warn("Could not check %s, because this context cannot read it.", ref)
+		r.warn("Could not check %s, because this context cannot read it.", ref)
 	case err != nil:
 		return nil, err
-	case !ok && p.cluster != nil:
+	case !ok && r.cluster != nil:
 		return nil, errorf(NotFound, "%s (from %s) was not found in namespace %q; create it, or specify a file or "+
-			"another Secret with the --database flags", ref, source, p.namespace)
+			"another Secret with the --database flags", ref, source, r.namespace)
 	case ok && ref.secret == databaseSecretName:
 		// An earlier run generated this Secret. Generate it again, because "kubectl apply --prune" would otherwise
 		// delete it.
-		p.database.addToGeneratedSecret(ref.key, value)
+		r.database.addToGeneratedSecret(ref.key, value)
 	}
-	p.recordSetting(setting, ref.String(), source)
+	r.recordSetting(setting, ref.String(), source)
 	return &ref, nil
 }

@@ -48,67 +48,67 @@ func (c *springConfig) hasDatabase() bool {
 }
 
 // isClouddriverDatabase reports whether one of Clouddriver's URLs names the given database.
-func (p *plan) isClouddriverDatabase(location dsn.Location) bool {
-	return slices.ContainsFunc(p.clouddriverConfig.databases(), location.IsSameDatabase)
+func (r *databaseResolver) isClouddriverDatabase(location dsn.Location) bool {
+	return slices.ContainsFunc(r.clouddriverConfig.databases(), location.IsSameDatabase)
 }
 
 // mayUseClouddriverPassword reports whether the bridges' password can come from Clouddriver's settings. In polling
 // mode, the bridges may use an unrelated server, which must not receive that password.
-func (p *plan) mayUseClouddriverPassword() bool {
-	location, _ := dsn.Locate(p.database.dsn)
-	return !p.cache.isPolling() || p.clouddriverConfig.hasDatabase() && p.isClouddriverDatabase(location)
+func (r *databaseResolver) mayUseClouddriverPassword() bool {
+	location, _ := dsn.Locate(r.database.dsn)
+	return !r.cache.isPolling() || r.clouddriverConfig.hasDatabase() && r.isClouddriverDatabase(location)
 }
 
 // checkDatabase checks that the bridges can use the selected database in the selected mode.
-func (p *plan) checkDatabase() error {
-	location, ok := dsn.Locate(p.database.dsn)
+func (r *databaseResolver) checkDatabase() error {
+	location, ok := dsn.Locate(r.database.dsn)
 	if !ok {
 		return invalidOptionf("the detected database settings do not form a valid DSN; pass --database-dsn %s", dsnFormat)
 	}
-	if err := p.checkDatabaseMove(location); err != nil {
+	if err := r.checkDatabaseMove(location); err != nil {
 		return err
 	}
-	if product := p.clouddriverConfig.databaseProduct(); !p.cache.isPolling() && product != "" &&
+	if product := r.clouddriverConfig.databaseProduct(); !r.cache.isPolling() && product != "" &&
 		product != location.Product {
 		return invalidOptionf("Clouddriver uses %s, but the bridges would use %s; pass Clouddriver's jdbcUrl as "+
 			"--database-dsn", product, location)
 	}
-	if clouddriver := p.clouddriverConfig.databases(); !p.cache.isPolling() && p.DatabaseDSN != "" &&
-		len(clouddriver) > 0 && !p.isClouddriverDatabase(location) {
-		p.warn("Clouddriver uses %s, but --database-dsn names %s. Unless both are the same database, Spinnaker will "+
+	if clouddriver := r.clouddriverConfig.databases(); !r.cache.isPolling() && r.DatabaseDSN != "" &&
+		len(clouddriver) > 0 && !r.isClouddriverDatabase(location) {
+		r.warn("Clouddriver uses %s, but --database-dsn names %s. Unless both are the same database, Spinnaker will "+
 			"not show data from agents.", clouddriver[0], location)
 	}
 	if location.Product == dsn.PostgreSQL {
-		p.addPostgresPrivilegeSteps(location)
+		r.addPostgresPrivilegeSteps(location)
 	}
-	return p.checkDatabaseHost(location)
+	return r.checkDatabaseHost(location)
 }
 
 // checkDatabaseMove protects the installed bridge's tables, which hold the CA and the tokens that agents depend on.
-func (p *plan) checkDatabaseMove(selected dsn.Location) error {
-	installed, ok := dsn.Locate(p.installedDSN())
+func (r *databaseResolver) checkDatabaseMove(selected dsn.Location) error {
+	installed, ok := dsn.Locate(r.installedDSN())
 	if !ok {
 		return nil
 	}
-	clouddriver := p.clouddriverConfig.databases()
+	clouddriver := r.clouddriverConfig.databases()
 	switch {
 	case installed.Product != selected.Product:
-		p.warn("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
+		r.warn("The installed bridge uses %s, and its tables cannot be copied to %s. The bridges will start with a new "+
 			"CA and no tokens or groups, and every agent must join again.", installed, selected.Product)
 	case differsOnlyInSchema(installed, selected):
-		p.addAdministratorStep("Just before you apply the changes, move the fairlead_* tables, which hold the CA, to "+
+		r.addAdministratorStep("Just before you apply the changes, move the fairlead_* tables, which hold the CA, to "+
 			"the new schema", store.MoveTablesSQL(schemaName(installed), schemaName(selected)))
 	case !installed.IsSameDatabase(selected):
-		p.prerequisites = append(p.prerequisites, Step{Description: "Unless both are the same database, copy the " +
+		r.addStep("Unless both are the same database, copy the " +
 			"fairlead_* tables from " + installed.String() + " to " + selected.String() + " just before you " +
-			"apply the changes. Without these tables, every agent must join again"})
-	case p.cache.isPolling() || p.DatabaseDSN != "" || len(clouddriver) == 0 || p.isClouddriverDatabase(installed):
-	case p.cache.wasPolling():
+			"apply the changes. Without these tables, every agent must join again")
+	case r.cache.isPolling() || r.DatabaseDSN != "" || len(clouddriver) == 0 || r.isClouddriverDatabase(installed):
+	case r.cache.wasPolling():
 		return invalidOptionf("SQL mode needs Clouddriver's database, which is %s, but the installed bridge keeps its "+
 			"tables in %s; pass Clouddriver's jdbcUrl as --database-dsn, and copy the fairlead_* tables to that database",
 			clouddriver[0], installed)
 	default:
-		p.warn("Clouddriver uses %s. If that is not the installed bridge's database, pass --database-dsn.", clouddriver[0])
+		r.warn("Clouddriver uses %s. If that is not the installed bridge's database, pass --database-dsn.", clouddriver[0])
 	}
 	return nil
 }
@@ -116,14 +116,14 @@ func (p *plan) checkDatabaseMove(selected dsn.Location) error {
 // checkDatabaseHost checks whether the database address is a loopback address. Such an address indicates a database
 // proxy in Clouddriver's pod, which other pods cannot reach. If the address was detected for standalone bridges,
 // checkDatabaseHost returns an error. Otherwise, it adds a warning.
-func (p *plan) checkDatabaseHost(location dsn.Location) error {
+func (r *databaseResolver) checkDatabaseHost(location dsn.Location) error {
 	switch address := location.Address; {
 	case !location.IsLocal():
-	case p.standalone && p.DatabaseDSN == "" && p.installedDSN() == "":
+	case r.standalone && r.DatabaseDSN == "" && r.installedDSN() == "":
 		return invalidOptionf("standalone bridges cannot reach the database at %s, which is inside Clouddriver's pod; pass "+
 			"--database-dsn with an address that other pods can reach", address)
 	default:
-		p.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", address)
+		r.warn("The database address %s works only in a pod with a database proxy. The uninstall Job has none.", address)
 	}
 	return nil
 }

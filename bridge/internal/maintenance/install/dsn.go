@@ -13,64 +13,64 @@ import (
 const defaultDatabaseUser = "clouddriver_migrate"
 
 // resolveDSN selects the bridges' database from the flags, the installed bridge, Clouddriver's settings or the default.
-func (p *plan) resolveDSN() error {
+func (r *databaseResolver) resolveDSN() error {
 	switch {
-	case p.DatabaseDSN != "":
-		settings := p.dsnSettings()
-		connection, err := dsn.Parse(p.DatabaseDSN, settings)
+	case r.DatabaseDSN != "":
+		settings := r.dsnSettings()
+		connection, err := dsn.Parse(r.DatabaseDSN, settings)
 		if errors.Is(err, dsn.ErrNoUser) || err == nil && connection.User == "" {
-			if settings.User = p.clouddriverUser(); settings.User == "" {
+			if settings.User = r.clouddriverUser(); settings.User == "" {
 				format := dsnFormat
-				if dsn.IsPostgres(p.DatabaseDSN) {
+				if dsn.IsPostgres(r.DatabaseDSN) {
 					format = postgresDSNFormat
 				}
 				return invalidOptionf("--database-dsn: has no user; pass --database-user, or use the format %s", format)
 			}
 		}
-		return p.setDSN(p.DatabaseDSN, settings, "--database-dsn")
-	case p.installedDSN() != "":
-		text, settings := p.installedDSN(), p.dsnSettings()
+		return r.setDSN(r.DatabaseDSN, settings, "--database-dsn")
+	case r.installedDSN() != "":
+		text, settings := r.installedDSN(), r.dsnSettings()
 		if settings.HasCA { // An earlier run may have detected a weaker mode, which a bridge rejects with a CA file.
 			text = strings.NewReplacer("tls=preferred", "tls=true", "tls=skip-verify", "tls=true").Replace(text)
 		}
-		_, source, _ := p.installedVariable(dsnEnvVar)
-		return p.setDSN(text, settings, source)
-	case p.cache.isPolling() && !p.clouddriverConfig.hasDatabase():
+		_, source, _ := r.installedVariable(dsnEnvVar)
+		return r.setDSN(text, settings, source)
+	case r.cache.isPolling() && !r.clouddriverConfig.hasDatabase():
 		reason := "polling mode needs"
-		if p.cache.clouddriver == redisCache {
-			reason = "the Clouddriver in " + p.configSource + " keeps its cache in Redis, so the bridges use " +
+		if r.cache.clouddriver == redisCache {
+			reason = "the Clouddriver in " + r.configSource + " keeps its cache in Redis, so the bridges use " +
 				"polling mode and need"
 		}
 		return invalidOptionf("%s a small MySQL, MariaDB or PostgreSQL database for Fairlead's own tables; pass "+
 			"--database-dsn %s or --database-dsn %s, and --database-password-file FILE", reason, dsnFormat,
 			postgresDSNFormat)
-	case p.clouddriverConfig != nil && p.cache.clouddriver == unknownCache:
+	case r.clouddriverConfig != nil && r.cache.clouddriver == unknownCache:
 		return invalidOptionf("cannot detect the database, because Clouddriver reads its settings from a configuration "+
 			"server; pass --database-dsn %s", dsnFormat)
-	case p.clouddriverConfig != nil:
-		return p.detectDSN()
+	case r.clouddriverConfig != nil:
+		return r.detectDSN()
 	}
 	host := "mysql"
-	if p.installMethod == Kustomize {
+	if r.installMethod == Kustomize {
 		host = "mariadb" // Every release of spinnaker-kustomize names its database Service "mariadb".
 	}
-	p.database.dsn = cmp.Or(p.DatabaseUser, defaultDatabaseUser) + "@tcp(" + host + ":3306)/clouddriver"
-	p.recordDefault("Database", p.database.dsn, "--database-dsn")
+	r.database.dsn = cmp.Or(r.DatabaseUser, defaultDatabaseUser) + "@tcp(" + host + ":3306)/clouddriver"
+	r.recordDefault("Database", r.database.dsn, "--database-dsn")
 	return nil
 }
 
 // dsnSettings returns the parts of the connection that come from flags or from the installed bridge.
-func (p *plan) dsnSettings() dsn.Settings {
-	return dsn.Settings{User: p.DatabaseUser, HasCA: p.DatabaseCAFile != "" || p.DatabaseCASecret != "" ||
-		p.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil}
+func (r *databaseResolver) dsnSettings() dsn.Settings {
+	return dsn.Settings{User: r.DatabaseUser, HasCA: r.DatabaseCAFile != "" || r.DatabaseCASecret != "" ||
+		r.previousBridge.secretKeyForFileVariable(caFileEnvVar) != nil}
 }
 
 // clouddriverUser returns the database user in Clouddriver's settings, or "" if it cannot be read.
-func (p *plan) clouddriverUser() string {
-	if p.clouddriverConfig == nil || p.cache.isPolling() && !p.clouddriverConfig.hasDatabase() {
+func (r *databaseResolver) clouddriverUser() string {
+	if r.clouddriverConfig == nil || r.cache.isPolling() && !r.clouddriverConfig.hasDatabase() {
 		return ""
 	}
-	c := p.clouddriverConfig.ignoringErrors()
+	c := r.clouddriverConfig.ignoringErrors()
 	if user := c.get(c.databaseUserPrefix() + ".user").text; c.err == nil && !isEncrypted(user) {
 		return user
 	}
@@ -78,8 +78,8 @@ func (p *plan) clouddriverUser() string {
 }
 
 // detectDSN takes the database from Clouddriver's JDBC URL.
-func (p *plan) detectDSN() error {
-	c, settings := p.clouddriverConfig, p.dsnSettings()
+func (r *databaseResolver) detectDSN() error {
+	c, settings := r.clouddriverConfig, r.dsnSettings()
 	account := c.databaseUserPrefix()
 	url := c.get(account + ".jdbcUrl")
 	if settings.User == "" {
@@ -91,7 +91,7 @@ func (p *plan) detectDSN() error {
 		return fmt.Errorf("%w; pass --database-dsn %s", c.err, dsnFormat)
 	case url.text == "":
 		return invalidOptionf("cannot detect the database: %s.jdbcUrl is not set in %s; pass --database-dsn %s",
-			account, p.configSource, dsnFormat)
+			account, r.configSource, dsnFormat)
 	case isEncrypted(url.text):
 		return invalidOptionf("cannot detect the database: %s.jdbcUrl in %s is in one of Spinnaker's secret engines; "+
 			"pass --database-dsn %s", account, url.origin, dsnFormat)
@@ -102,13 +102,13 @@ func (p *plan) detectDSN() error {
 			url.origin, err, dsnFormat)
 	}
 	if account != "sql.migration" && !c.usesPostgres() {
-		p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
+		r.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
 	}
-	return p.setDSN(url.text, settings, account+" of "+url.origin)
+	return r.setDSN(url.text, settings, account+" of "+url.origin)
 }
 
 // setDSN sets the bridges' DSN from a DSN or JDBC URL. It leaves out the password, which belongs in a Secret.
-func (p *plan) setDSN(text string, settings dsn.Settings, source string) error {
+func (r *databaseResolver) setDSN(text string, settings dsn.Settings, source string) error {
 	connection, err := dsn.Parse(text, settings)
 	if errors.Is(err, dsn.ErrCAConflict) {
 		return invalidOptionf("the database CA %v (%s); pass --database-dsn without the tls parameter", err, source)
@@ -116,12 +116,12 @@ func (p *plan) setDSN(text string, settings dsn.Settings, source string) error {
 	if err != nil {
 		return invalidOptionf("%s: %v", source, err)
 	}
-	d := &p.database
+	d := r.database
 	d.dsn, d.trustStoreOption = connection.DSNWithoutPassword(), connection.TrustStoreOption
 	if connection.HasSeveralHosts {
-		p.warn("The JDBC URL lists several hosts, but bridges connect only to %s. If that address does not follow the "+
+		r.warn("The JDBC URL lists several hosts, but bridges connect only to %s. If that address does not follow the "+
 			"writer after a failover, pass --database-dsn.", connection.Address)
 	}
-	p.recordSetting("Database", d.dsn, source)
+	r.recordSetting("Database", d.dsn, source)
 	return nil
 }

@@ -59,12 +59,12 @@ var manualStepCommentPattern = regexp.MustCompile(`(?m)^ *# (?:Copy to |For stan
 	` Created by operator/bridge-config\.yml\.`)
 
 // loadEmbeddedFile parses an embedded file, with the registry and the version filled in.
-func (p *plan) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
+func (r *renderer) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
 	content, err := fs.ReadFile(from, name)
 	if err != nil {
 		return nil, err
 	}
-	stamped := release.FillPlaceholders(string(content), p.Registry)
+	stamped := release.FillPlaceholders(string(content), r.Registry)
 	if path.Ext(name) == ".json" || path.Base(name) == "rules.yml" || path.Base(name) == bridgeConfigFile {
 		return &outputFile{rawContent: []byte(stamped)}, nil
 	}
@@ -76,11 +76,11 @@ func (p *plan) loadEmbeddedFile(from fs.FS, name string) (*outputFile, error) {
 }
 
 // addEmbeddedFiles copies an embedded file or directory to a path in the output.
-func (p *plan) addEmbeddedFiles(files fileSet, target string, from fs.FS, source string) error {
+func (r *renderer) addEmbeddedFiles(files fileSet, target string, from fs.FS, source string) error {
 	return fs.WalkDir(from, source, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			below := strings.TrimPrefix(strings.TrimPrefix(name, source), "/")
-			files[path.Join(target, below)], err = p.loadEmbeddedFile(from, name)
+			files[path.Join(target, below)], err = r.loadEmbeddedFile(from, name)
 		}
 		return err
 	})

@@ -184,7 +184,7 @@ func (f fakeCluster) respond(r *http.Request) (int, any) {
 func writeTree(t *testing.T, directory string, files map[string]string) string {
 	t.Helper()
 	for name, content := range files {
-		must.NoError(t, (&outputFile{rawContent: []byte(content)}).write(filepath.Join(directory, name)))
+		must.NoError(t, writeFile(&outputFile{rawContent: []byte(content)}, filepath.Join(directory, name)))
 	}
 	return directory
 }

@@ -18,23 +18,25 @@ import (
 // written only if --base is not set.
 const halyardFragmentFile = halyardDir + "/deployment-environment.yml"
 
-// renderHalyard generates the files for a Halyard installation. These are a kustomization with the resources that
+type halyardRenderer struct{ *renderer }
+
+// render generates the files for a Halyard installation. These are a kustomization with the resources that
 // Halyard does not create, and a directory with the layout of ~/.hal. If --base is set, that directory contains the
 // user's files with Fairlead's settings merged in.
-func (p *plan) renderHalyard(files fileSet) error {
+func (r halyardRenderer) render(files fileSet) error {
 	source := fileSet{}
-	if err := p.addEmbeddedFiles(source, "", halyard.Files, "."); err != nil {
+	if err := r.addEmbeddedFiles(source, "", halyard.Files, "."); err != nil {
 		return err
 	}
 	profile, config := source["clouddriver-local.yml"], source["config.yml"]
-	if err := p.addHalyardResources(files, profile.root()); err != nil {
+	if err := r.addHalyardResources(files, profile.root()); err != nil {
 		return err
 	}
 	setKey(ensureMapping(profile.root(), "spinnaker", "extensibility"), "plugins-root-path",
-		scalarNode(p.pluginsDirectory()))
-	p.keepLargerHeaderLimits(source["spinnaker-local.yml"].root())
+		scalarNode(r.clouddriver.pluginsDirectory))
+	r.keepLargerHeaderLimits(source["spinnaker-local.yml"].root())
 
-	hal := cmp.Or(p.base.halyard, &halyardConfig{deploymentName: "default"})
+	hal := cmp.Or(r.base.halyard, &halyardConfig{deploymentName: "default"})
 	directory := halyardDir + "/" + hal.deploymentName
 	for _, name := range []string{"clouddriver-local.yml", "spinnaker-local.yml"} {
 		merged, err := mergeProfile(hal.profiles[name], source[name])
@@ -47,7 +49,7 @@ func (p *plan) renderHalyard(files fileSet) error {
 	target := &outputFile{documents: []*yaml.Node{newDocument()}}
 	deployment := target.root()
 	files[halyardFragmentFile] = target
-	if p.base.halyard != nil {
+	if r.base.halyard != nil {
 		if err := checkDuplicateKeys("config", hal.document); err != nil {
 			return err
 		}
@@ -57,55 +59,55 @@ func (p *plan) renderHalyard(files fileSet) error {
 		files[halyardDir+"/config"] = target
 	}
 	settings := source["service-settings-clouddriver.yml"]
-	if p.standalone {
+	if r.standalone {
 		settings = source["service-settings-clouddriver-bridges.yml"]
 	}
-	for _, service := range p.clouddriverServices {
-		merged, pluginVolume, err := p.renderServiceSettings(service, hal.serviceSettings[service], settings)
+	for _, service := range r.clouddriver.services {
+		merged, pluginVolume, err := r.renderServiceSettings(service, hal.serviceSettings[service], settings)
 		if err != nil {
 			return err
 		}
-		if pluginVolume == pluginContainerName && service == p.clouddriverServices[0] {
-			p.warnAboutHiddenPlugins()
+		if pluginVolume == pluginContainerName && service == r.clouddriver.services[0] {
+			r.warnAboutHiddenPlugins()
 		}
 		files[directory+"/service-settings/"+service+".yml"] = merged
-		p.mergeEnvironment(ensureMapping(deployment, "deploymentEnvironment"),
+		r.mergeEnvironment(ensureMapping(deployment, "deploymentEnvironment"),
 			cloneNode(nodeAt(config.root(), "deploymentEnvironment")), service, pluginVolume)
 	}
 	return nil
 }
 
-func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
+func (r halyardRenderer) addHalyardResources(files fileSet, profile *yaml.Node) error {
 	component := newKustomization("The resources that the bridge needs in addition to those that Halyard creates.")
 	files[componentDir+"/"+kustomizationFile] = component
 	config := "files/" + bridgeConfigFile
-	if err := p.addEmbeddedFiles(files, componentDir+"/"+config, operator.Files, "kustomize/"+config); err != nil {
+	if err := r.addEmbeddedFiles(files, componentDir+"/"+config, operator.Files, "kustomize/"+config); err != nil {
 		return err
 	}
 	generator := mappingNode("name", bridgeConfigMap)
-	p.setNamespace(generator)
+	r.setNamespace(generator)
 	setKey(generator, "files", listNode(config))
 	setKey(ensureMapping(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	putItem(component.root(), "configMapGenerator", generator)
-	if p.standalone {
-		_, err := p.addStandaloneBridges(files, profile)
+	if r.standalone {
+		_, err := r.addStandaloneBridges(files, profile)
 		return err
 	}
-	if err := p.addEmbeddedFiles(files, componentDir+"/service.yml", operator.Files, "service.yml"); err != nil {
+	if err := r.addEmbeddedFiles(files, componentDir+"/service.yml", operator.Files, "service.yml"); err != nil {
 		return err
 	}
 	service := files[componentDir+"/service.yml"]
-	p.customizeResources(service)
-	setKey(nodeAt(service.root(), "spec", "selector"), "cluster", scalarNode("spin-"+p.clouddriverServices[0]))
-	setKey(nodeAt(service.root(), "metadata", "labels"), "cluster", scalarNode("spin-"+p.clouddriverServices[0]))
+	r.customizeResources(service)
+	setKey(nodeAt(service.root(), "spec", "selector"), "cluster", scalarNode("spin-"+r.clouddriver.services[0]))
+	setKey(nodeAt(service.root(), "metadata", "labels"), "cluster", scalarNode("spin-"+r.clouddriver.services[0]))
 	putItem(component.root(), "resources", scalarNode("service.yml"))
-	return cmp.Or(p.checkHalyardSecrets(), p.checkHalyardVariables())
+	return cmp.Or(r.checkHalyardSecrets(), r.checkHalyardVariables())
 }
 
 // checkHalyardVariables rejects environment variable values that contain a double quote or a backslash, because Halyard
 // quotes the values without escaping them.
-func (p *plan) checkHalyardVariables() error {
-	for _, v := range p.bridgeVariables() {
+func (r halyardRenderer) checkHalyardVariables() error {
+	for _, v := range r.bridgeVariables() {
 		if strings.ContainsAny(v.value, `"\`) {
 			return invalidOptionf("the value of %s contains a double quote or a backslash, which Halyard cannot pass to a "+
 				"sidecar; percent-encode the character as %%22 or %%5C", v.name)
@@ -116,14 +118,14 @@ func (p *plan) checkHalyardVariables() error {
 
 // checkHalyardSecrets rejects database Secrets that Halyard cannot mount in a sidecar. Halyard uses the Secret's name
 // as the volume name. The name must therefore be a valid volume name that the pod does not use yet.
-func (p *plan) checkHalyardSecrets() error {
-	for secret := range p.databaseSecrets() {
-		mounted := p.base.halyard != nil &&
-			findItem(nodeAt(rootNode(p.base.halyard.serviceSettings[p.clouddriverServices[0]]), "kubernetes",
+func (r halyardRenderer) checkHalyardSecrets() error {
+	for secret := range r.databaseSecrets() {
+		mounted := r.base.halyard != nil &&
+			findItem(nodeAt(rootNode(r.base.halyard.serviceSettings[r.clouddriver.services[0]]), "kubernetes",
 				"volumes"),
 				secret) != nil
-		if p.spinnaker != nil {
-			for _, mount := range mainContainer(p.spinnaker.primaryClouddriver()).VolumeMounts {
+		if r.spinnaker != nil {
+			for _, mount := range mainContainer(r.spinnaker.primaryClouddriver()).VolumeMounts {
 				mounted = mounted || mount.Name == secret
 			}
 		}
@@ -183,30 +185,30 @@ func removeOverriddenSettings(n *yaml.Node, prefix string, generated *yaml.Node)
 
 // renderServiceSettings returns the service-settings file for one service, merged with the user's file. It also returns
 // the name of the volume that is mounted at the plugin directory.
-func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, template *outputFile) (*outputFile, string,
+func (r halyardRenderer) renderServiceSettings(service string, userConfig *yaml.Node, template *outputFile) (*outputFile, string,
 	error) {
 	generated := &outputFile{documents: []*yaml.Node{cloneNode(template.documents[0])}}
 	kubernetes := nodeAt(generated.root(), "kubernetes")
-	setKey(findItem(nodeAt(kubernetes, "volumes"), pluginContainerName), "mountPath", scalarNode(p.pluginsDirectory()))
-	if p.pullSecret != "" {
-		putItem(kubernetes, "imagePullSecrets", scalarNode(p.pullSecret))
+	setKey(findItem(nodeAt(kubernetes, "volumes"), pluginContainerName), "mountPath", scalarNode(r.clouddriver.pluginsDirectory))
+	if r.bridge.pullSecret != "" {
+		putItem(kubernetes, "imagePullSecrets", scalarNode(r.bridge.pullSecret))
 	}
-	p.setUserAndGroupIDs(kubernetes)
+	r.setUserAndGroupIDs(kubernetes)
 
 	// Only one volume can be mounted at the plugin directory. If the user already mounts one for other plugins,
 	// Fairlead's init container writes to that volume.
 	volume := pluginContainerName
-	if p.spinnaker != nil && userConfig == nil {
-		volume = cmp.Or(volumeMountedAt(p.spinnaker.primaryClouddriver(), p.pluginsDirectory()), volume)
+	if r.spinnaker != nil && userConfig == nil {
+		volume = cmp.Or(volumeMountedAt(r.spinnaker.primaryClouddriver(), r.clouddriver.pluginsDirectory), volume)
 	}
 	for _, v := range listItems(nodeAt(rootNode(userConfig), "kubernetes", "volumes")) {
-		if path.Clean(scalarAt(v, "mountPath")) != p.pluginsDirectory() {
+		if path.Clean(scalarAt(v, "mountPath")) != r.clouddriver.pluginsDirectory {
 			continue
 		}
 		volume = itemName(v)
 		if kind := cmp.Or(scalarAt(v, "type"), "secret"); kind == "secret" || kind == "configMap" {
 			return nil, "", invalidOptionf("--base: volume %s of %s is a read-only %s at the plugin directory %s; use an "+
-				"emptyDir that an init container fills", volume, service, kind, p.pluginsDirectory())
+				"emptyDir that an init container fills", volume, service, kind, r.clouddriver.pluginsDirectory)
 		}
 	}
 	if volume != pluginContainerName {
@@ -222,9 +224,9 @@ func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, temp
 	for field := range mappingEntries(nodeAt(merged.root(), "kubernetes", "securityContext")) {
 		removeKeys(nodeAt(kubernetes, "securityContext"), field)
 	}
-	if security := nodeAt(merged.root(), "kubernetes", "securityContext"); p.openShift &&
+	if security := nodeAt(merged.root(), "kubernetes", "securityContext"); r.security.openShift &&
 		(nodeAt(security, "runAsUser") != nil || nodeAt(security, "fsGroup") != nil) {
-		p.warn("Your service settings for %s set a user or group ID, which OpenShift's restricted-v2 constraint rejects.",
+		r.warn("Your service settings for %s set a user or group ID, which OpenShift's restricted-v2 constraint rejects.",
 			service)
 	}
 	mergeMappings(merged.root(), generated.root())
@@ -232,7 +234,7 @@ func (p *plan) renderServiceSettings(service string, userConfig *yaml.Node, temp
 }
 
 // mergeEnvironment adds the init container, the sidecar and the affinity for one service to a deploymentEnvironment.
-func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, pluginVolume string) {
+func (r halyardRenderer) mergeEnvironment(environment, template *yaml.Node, service, pluginVolume string) {
 	first := func(section string) *yaml.Node { return nodeAt(template, section).Content[1] }
 	// key returns the name of the entry to edit in a section, such as "sidecars". Halyard uses the shared "clouddriver"
 	// entry only if the service has no entry of its own. If only the shared entry exists, key selects that entry,
@@ -248,7 +250,7 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 		return "spin-" + service
 	}
 
-	if len(p.clouddriverServices) > 1 && pluginVolume != pluginContainerName && key("initContainers") == "clouddriver" {
+	if len(r.clouddriver.services) > 1 && pluginVolume != pluginContainerName && key("initContainers") == "clouddriver" {
 		// Give this service its own copy of the shared init containers, because the other services may not have the
 		// plugin volume.
 		lists := nodeAt(environment, "initContainers")
@@ -256,26 +258,26 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 	}
 	plugin := findItem(first("initContainers"), pluginContainerName)
 	setKey(findItem(nodeAt(plugin, "volumeMounts"), pluginContainerName), "name", scalarNode(pluginVolume))
-	p.setUserAndGroupIDs(plugin)
+	r.setUserAndGroupIDs(plugin)
 	putItem(ensureMapping(environment, "initContainers"), key("initContainers"), plugin)
-	if p.standalone {
+	if r.standalone {
 		removeItems(nodeAt(environment, "sidecars"), key("sidecars"), bridgeContainerName)
 		return
 	}
 
 	bridge := findItem(first("sidecars"), bridgeContainerName)
-	for _, v := range p.bridgeVariables() {
+	for _, v := range r.bridgeVariables() {
 		if v.value == "" {
 			removeKeys(nodeAt(bridge, "env"), v.name)
 		} else {
 			setKey(nodeAt(bridge, "env"), v.name, quotedScalar(v.value))
 		}
 	}
-	if p.agentAccess.coexistsWithArmory {
+	if r.agentAccess.coexistsWithArmory {
 		setKey(bridge, "port", numberNode(armoryCoexistencePort))
 	}
 	mounts := nodeAt(bridge, "secretVolumeMounts")
-	for _, secret := range slices.Sorted(maps.Keys(p.databaseSecrets())) {
+	for _, secret := range slices.Sorted(maps.Keys(r.databaseSecrets())) {
 		if secret != keySecretName {
 			mounts.Content = append(mounts.Content, mappingNode("secretName", secret, "mountPath",
 				secretMountPath(secret)))
@@ -285,7 +287,7 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 
 	// Add the default affinity, which spreads the pods that agents connect to. Keep the user's affinity if there is
 	// one.
-	if own := nodeAt(environment, "affinity", key("affinity")); service == p.clouddriverServices[0] &&
+	if own := nodeAt(environment, "affinity", key("affinity")); service == r.clouddriver.services[0] &&
 		(own == nil || len(own.Content) == 0) {
 		setKey(ensureMapping(environment, "affinity"), key("affinity"), first("affinity"))
 	}

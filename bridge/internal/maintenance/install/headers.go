@@ -11,12 +11,12 @@ import (
 // keepLargerHeaderLimits prevents the generated profile from lowering the user's HTTP header limits. If the user's
 // spinnaker-local.yml has a larger limit, that limit is copied to the generated profile. This is needed only for
 // Halyard and the Spinnaker operators, because spinnaker-kustomize gives the user's profiles precedence.
-func (p *plan) keepLargerHeaderLimits(profile *yaml.Node) {
-	if p.base.halyard == nil {
+func (c *customizer) keepLargerHeaderLimits(profile *yaml.Node) {
+	if c.base.halyard == nil {
 		return
 	}
 	userSettings := map[string]springProperty{}
-	if loadProfile(userSettings, p.base.halyard.profiles["spinnaker-local.yml"], []string{"local"}) != nil {
+	if loadProfile(userSettings, c.base.halyard.profiles["spinnaker-local.yml"], []string{"local"}) != nil {
 		return // The error is reported when Clouddriver's configuration is read or the profile is merged.
 	}
 	server := nodeAt(profile, "server")

@@ -11,28 +11,27 @@ const (
 // resolveHealthFailAfter turns fail-after on for a first install. An upgrade keeps the installed value or its absence,
 // so that it does not change the results of pipelines. The variable is omitted if the bridge configuration has the
 // setting, because the variable would override it.
-func (p *plan) resolveHealthFailAfter() error {
+func (b *bridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
 	const setting = "Fail after"
-	configured := configuredValue(p.bridgeConfig, "health", "failAfter")
-	installed, source, isUpgrade := p.installedVariable(healthFailAfterEnvVar)
+	configured := configuredValue(b.config, "health", "failAfter")
+	installed, source, isUpgrade := s.installedVariable(healthFailAfterEnvVar)
 	switch {
-	case p.HealthFailAfter != "":
-		p.healthFailAfter = p.HealthFailAfter
-		p.recordSetting(setting, p.healthFailAfter, "--fail-after")
+	case s.HealthFailAfter != "":
+		b.healthFailAfter = s.HealthFailAfter
+		s.recordSetting(setting, b.healthFailAfter, "--fail-after")
 		if configured != "" {
-			p.warn("--fail-after overrides health.failAfter in the bridge configuration. Remove one of them.")
+			s.warn("--fail-after overrides health.failAfter in the bridge configuration. Remove one of them.")
 		}
-	case configured != "" && (p.BridgeConfigFile != "" || installed == ""):
-		p.recordSetting(setting, configured, "health.failAfter in the bridge configuration")
+	case configured != "" && (s.BridgeConfigFile != "" || installed == ""):
+		s.recordSetting(setting, configured, "health.failAfter in the bridge configuration")
 	case isUpgrade:
-		p.healthFailAfter = installed
-		p.recordSetting(setting, cmp.Or(installed, "off"), source)
-	case p.cluster == nil && p.encryptionKey.alreadyExists:
+		b.healthFailAfter = installed
+		s.recordSetting(setting, cmp.Or(installed, "off"), source)
+	case s.cluster == nil && keyExists:
 		// Offline, an existing key is the only sign of an upgrade.
-		p.recordDefault(setting, "off", "--fail-after")
+		s.recordDefault(setting, "off", "--fail-after")
 	default:
-		p.healthFailAfter = defaultHealthFailAfter
-		p.recordSetting(setting, p.healthFailAfter, "the default of a first install")
+		b.healthFailAfter = defaultHealthFailAfter
+		s.recordSetting(setting, b.healthFailAfter, "the default of a first install")
 	}
-	return nil
 }

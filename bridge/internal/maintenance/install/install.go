@@ -35,16 +35,17 @@ func Run(ctx context.Context, options Options) (*Result, error) {
 	if err := options.Validate(); err != nil {
 		return nil, err
 	}
-	p, err := newPlan(ctx, options)
+	result := &Result{}
+	p, err := newPlan(ctx, options, result)
 	if err != nil {
 		return nil, err
 	}
-	files, err := p.render()
+	files, err := renderFiles(p, result)
 	if err != nil {
 		return nil, err
 	}
-	err = files.write(p.OutputDir, func(staged string) error {
-		if err := p.verifyOutput(staged); err != nil {
+	err = writeFiles(files, p.OutputDir, func(staged string) error {
+		if err := verifyOutput(p, staged); err != nil {
 			return err
 		}
 		return ctx.Err()
@@ -52,7 +53,7 @@ func Run(ctx context.Context, options Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.warnAboutStagingDirs()
-	p.result.Files, p.result.Steps = files.names(), p.nextSteps()
-	return &p.result, nil
+	warnAboutStagingDirs(p.OutputDir, result)
+	result.Files = files.names()
+	return result, nil
 }

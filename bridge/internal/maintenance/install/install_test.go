@@ -81,7 +81,7 @@ func TestRun_ListsAssumedDefaultsOffline(t *testing.T) {
 	expectContains(t, fmt.Sprint(out.Steps), "create secret generic fairlead-database", "again with --base")
 
 	// The component must work in the outer kustomization that the steps describe.
-	relative, err := relativePath(out.dir, overlayBase(t, ""))
+	relative, err := filepath.Rel(out.dir, overlayBase(t, ""))
 	must.NoError(t, err)
 	writeTree(t, out.dir, map[string]string{kustomizationFile: "resources: [" + relative +
 		"]\ncomponents: [fairlead]\n"})

@@ -39,83 +39,83 @@ type encryptionKey struct {
 	data       map[string][]byte
 }
 
-func (p *plan) resolveKey(ctx context.Context) error {
+func (k *encryptionKey) resolve(ctx context.Context, s *sources) error {
 	const setting = "Encryption key"
 	var live corev1.Secret
 	var found bool
-	if p.cluster != nil {
+	if s.cluster != nil {
 		var err error
-		found, err = p.cluster.get(ctx, p.namespace, "secrets", keySecretName, &live)
+		found, err = s.cluster.get(ctx, s.namespace, "secrets", keySecretName, &live)
 		switch {
-		case p.UseExistingKey && hasReason(err, Denied):
+		case s.UseExistingKey && hasReason(err, Denied):
 		case err != nil:
 			return err
 		case found && len(live.Data[keySecretDataKey]) == 0:
 			return fmt.Errorf("the Secret %s in namespace %q has no %q entry; restore the encryption key from your backup, "+
-				"or delete the Secret if Fairlead was never installed", keySecretName, p.namespace, keySecretDataKey)
-		case !found && p.previousBridge != nil:
+				"or delete the Secret if Fairlead was never installed", keySecretName, s.namespace, keySecretDataKey)
+		case !found && s.previousBridge != nil:
 			return errorf(NotFound, "a bridge is installed in namespace %q, but Secret %s does not exist; restore it from "+
-				"your backup, because a new key could not decrypt the stored secrets", p.namespace, keySecretName)
-		case !found && p.UseExistingKey:
-			p.warn("Secret %s does not exist yet. Bridges cannot start until you create it.", keySecretName)
+				"your backup, because a new key could not decrypt the stored secrets", s.namespace, keySecretName)
+		case !found && s.UseExistingKey:
+			s.warn("Secret %s does not exist yet. Bridges cannot start until you create it.", keySecretName)
 		}
 	}
 	switch {
-	case p.cluster != nil:
-	case p.UseExistingKey:
-		p.warn("If this is an upgrade, repeat the flags of the first install. Offline, the command cannot keep the " +
+	case s.cluster != nil:
+	case s.UseExistingKey:
+		s.warn("If this is an upgrade, repeat the flags of the first install. Offline, the command cannot keep the " +
 			"installed agent address, load balancer, or database settings. If the database changes, first copy the " +
 			"fairlead_* tables, which hold the CA.")
-	case p.base.halyard != nil && p.base.halyard.hasPlugin():
+	case s.base.halyard != nil && s.base.halyard.hasPlugin():
 		return invalidOptionf("--base %s already includes Fairlead, so it needs no new encryption key; run with access to the "+
-			"cluster, or pass --existing-key and the flags of the first install", p.BasePath)
+			"cluster, or pass --existing-key and the flags of the first install", s.BasePath)
 	}
 	generatedEarlier := strings.HasPrefix(string(live.Type), keySecretTypePrefix)
-	existing, source := p.UseExistingKey, "--existing-key"
-	if !existing && generatedEarlier && p.previousBridge != nil {
+	existing, source := s.UseExistingKey, "--existing-key"
+	if !existing && generatedEarlier && s.previousBridge != nil {
 		var err error
-		if existing, err = p.wasInstalledWithExistingKey(ctx); err != nil {
+		if existing, err = s.wasInstalledWithExistingKey(ctx); err != nil {
 			return err
 		}
 		source = "--existing-key of an earlier install"
 	}
-	p.encryptionKey.alreadyExists = true
+	k.alreadyExists = true
 	switch {
-	case p.base.secretsAndConfigMaps[objectRef{secretKind, keySecretName}] != nil:
-		p.recordSetting(setting, "Secret "+keySecretName+", unchanged", "--base")
+	case s.base.secretsAndConfigMaps[objectRef{kind: secretKind, name: keySecretName}] != nil:
+		s.recordSetting(setting, "Secret "+keySecretName+", unchanged", "--base")
 	case existing:
-		p.recordSetting(setting, "Secret "+keySecretName+", unchanged", source)
-		p.encryptionKey.needsExistingKeyAnnotation = generatedEarlier || !found
+		s.recordSetting(setting, "Secret "+keySecretName+", unchanged", source)
+		k.needsExistingKeyAnnotation = generatedEarlier || !found
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
-			p.protectKeyFromPrune()
+			s.protectKeyFromPrune()
 		}
 	case generatedEarlier:
 		// An earlier run generated the Secret, so keep it in the output. Otherwise "kubectl apply --prune" would delete
 		// it.
-		p.encryptionKey.secretType, p.encryptionKey.data = string(live.Type), live.Data
-		p.recordSetting(setting, "Secret "+keySecretName+", copied unchanged", "the cluster")
+		k.secretType, k.data = string(live.Type), live.Data
+		s.recordSetting(setting, "Secret "+keySecretName+", copied unchanged", "the cluster")
 	case found:
-		p.recordSetting(setting, "Secret "+keySecretName+", unchanged", "the cluster")
+		s.recordSetting(setting, "Secret "+keySecretName+", unchanged", "the cluster")
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied {
-			p.protectKeyFromPrune()
+			s.protectKeyFromPrune()
 		}
 	default:
-		p.encryptionKey = generateEncryptionKey()
-		if p.cluster != nil {
-			p.recordSetting(setting, "generated", "the cluster has no Secret "+keySecretName)
+		*k = generateEncryptionKey()
+		if s.cluster != nil {
+			s.recordSetting(setting, "generated", "the cluster has no Secret "+keySecretName)
 			break
 		}
-		p.recordDefault(setting, "generated for a first install", "--existing-key")
-		p.warn(`If Fairlead is already installed, kubectl reports "type: field is immutable" for Secret %s and keeps `+
+		s.recordDefault(setting, "generated for a first install", "--existing-key")
+		s.warn(`If Fairlead is already installed, kubectl reports "type: field is immutable" for Secret %s and keeps `+
 			"the existing key. In that case, run this command again with --existing-key.", keySecretName)
 	}
 	return nil
 }
 
-func (p *plan) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
+func (s *sources) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
 	for _, name := range []string{sidecarServiceName, standaloneServiceName, armoryCoexistenceServiceName} {
 		var live corev1.Service
-		if _, err := p.cluster.get(ctx, p.namespace, "services", name, &live); err != nil {
+		if _, err := s.cluster.get(ctx, s.namespace, "services", name, &live); err != nil {
 			return false, err
 		}
 		if live.Annotations[existingKeyAnnotation] == "true" {
@@ -125,10 +125,10 @@ func (p *plan) wasInstalledWithExistingKey(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-func (p *plan) protectKeyFromPrune() {
-	p.prerequisites = append(p.prerequisites, Step{`If you use "kubectl apply --prune", exclude the existing key from it`,
-		[]string{fmt.Sprintf("%s annotate secret %s %s-", p.kubectlCommand(true), keySecretName,
-			corev1.LastAppliedConfigAnnotation)}})
+func (s *sources) protectKeyFromPrune() {
+	s.addStep(`If you use "kubectl apply --prune", exclude the existing key from it`,
+		fmt.Sprintf("%s annotate secret %s %s-", s.kubectlCommand(true), keySecretName,
+			corev1.LastAppliedConfigAnnotation))
 }
 
 func generateEncryptionKey() encryptionKey {

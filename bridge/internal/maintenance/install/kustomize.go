@@ -1,7 +1,6 @@
 package install
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -18,38 +17,39 @@ import (
 
 const pluginJar = "fairlead-clouddriver-plugin.jar"
 
-// renderKustomize generates the kustomize component that adds Fairlead to spinnaker-kustomize.
-func (p *plan) renderKustomize(files fileSet) error {
+type kustomizeRenderer struct{ *renderer }
+
+// render generates the kustomize component that adds Fairlead to spinnaker-kustomize.
+func (r kustomizeRenderer) render(files fileSet) error {
 	source, resources := "kustomize", "service.yml"
-	if p.standalone {
+	if r.standalone {
 		source, resources = "kustomize-bridges", "bridges.yml"
 	}
-	if err := cmp.Or(p.checkSpringConfigImport(), p.addEmbeddedFiles(files, componentDir, operator.Files,
-		source)); err != nil {
+	if err := r.addEmbeddedFiles(files, componentDir, operator.Files, source); err != nil {
 		return err
 	}
-	p.customizeResources(files[componentDir+"/"+resources])
-	if labels := p.podLabels(0); !p.standalone {
+	r.customizeResources(files[componentDir+"/"+resources])
+	if labels := r.podLabels(0); !r.standalone {
 		setKey(nodeAt(files[componentDir+"/"+resources].root(), "spec"), "selector", labels)
 	}
-	if p.customPluginsPath != "" {
+	if r.clouddriver.customPluginsPath != "" {
 		profile := files[componentDir+"/files/clouddriver.yml"].root()
-		setKey(nodeAt(profile, "spinnaker", "extensibility"), "plugins-root-path", scalarNode(p.customPluginsPath))
+		setKey(nodeAt(profile, "spinnaker", "extensibility"), "plugins-root-path", scalarNode(r.clouddriver.customPluginsPath))
 	} else {
-		p.warnAboutHiddenPlugins()
+		r.warnAboutHiddenPlugins()
 	}
 
 	component := files[componentDir+"/"+kustomizationFile].root()
 	for _, generator := range listItems(nodeAt(component, "configMapGenerator")) {
-		p.setNamespace(generator)
+		r.setNamespace(generator)
 	}
 	var patches []*yaml.Node
 	for _, patch := range listItems(nodeAt(component, "patches")) {
 		if nodeAt(patch, "path") != nil {
-			patches = append(patches, p.clouddriverPatches(files, patch)...)
+			patches = append(patches, r.clouddriverPatches(files, patch)...)
 			continue
 		}
-		adapted, err := p.profilePatches(patch)
+		adapted, err := r.profilePatches(patch)
 		if err != nil {
 			return err
 		}
@@ -61,30 +61,30 @@ func (p *plan) renderKustomize(files fileSet) error {
 
 // checkSpringConfigImport verifies that Clouddriver loads profiles from the subdirectories of its configuration
 // directory, because Fairlead's profiles are mounted in a subdirectory.
-func (p *plan) checkSpringConfigImport() error {
+func (s *sources) checkSpringConfigImport() error {
 	const location = configDirectory + "/*/"
-	if p.clouddriverConfig == nil {
+	if s.clouddriverConfig == nil || s.installMethod != Kustomize {
 		return nil
 	}
 	for _, key := range []string{"import", "additional-location", "location"} {
-		for _, values := range []map[string]springProperty{p.clouddriverConfig.fileProperties,
-			p.clouddriverConfig.overrides} {
+		for _, values := range []map[string]springProperty{s.clouddriverConfig.fileProperties,
+			s.clouddriverConfig.overrides} {
 			if strings.Contains(values[normalizeKey("spring.config."+key)].text, location) {
 				return nil
 			}
 		}
 	}
 	return fmt.Errorf("the Clouddriver in %s would not load the plugin's settings from a subdirectory; add "+
-		`"spring.config.import: optional:file:%s" to spinnaker.yml, as spinnaker-kustomize does`, p.configSource, location)
+		`"spring.config.import: optional:file:%s" to spinnaker.yml, as spinnaker-kustomize does`, s.configSource, location)
 }
 
 // podLabels returns labels that select the pods of one Clouddriver service.
-func (p *plan) podLabels(service int) *yaml.Node {
-	if p.spinnaker == nil || p.spinnaker.clouddrivers[service].Spec.Selector == nil ||
-		len(p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels) == 0 {
-		return withFlowStyle(mappingNode(nameLabel, p.clouddriverServices[service]))
+func (r kustomizeRenderer) podLabels(service int) *yaml.Node {
+	if r.spinnaker == nil || r.spinnaker.clouddrivers[service].Spec.Selector == nil ||
+		len(r.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels) == 0 {
+		return withFlowStyle(mappingNode(nameLabel, r.clouddriver.services[service]))
 	}
-	labels, selector := p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mappingNode()
+	labels, selector := r.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mappingNode()
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		setKey(selector, key, quotedScalar(labels[key]))
 	}
@@ -100,13 +100,13 @@ func deploymentTarget(names ...string) *yaml.Node {
 }
 
 // clouddriverPatches replaces the component's patch file with one file for each Clouddriver service.
-func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*yaml.Node) {
+func (r kustomizeRenderer) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*yaml.Node) {
 	template := files[componentDir+"/"+scalarAt(entry, "path")]
 	delete(files, componentDir+"/"+scalarAt(entry, "path"))
-	for i, service := range p.clouddriverServices {
+	for i, service := range r.clouddriver.services {
 		deployment, containerName := service, service
-		if p.spinnaker != nil {
-			d := p.spinnaker.clouddrivers[i]
+		if r.spinnaker != nil {
+			d := r.spinnaker.clouddrivers[i]
 			deployment, containerName = d.Name, mainContainer(d).Name
 		}
 		patch := &outputFile{documents: []*yaml.Node{cloneNode(template.documents[0])}}
@@ -114,19 +114,19 @@ func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*y
 		pod := podSpec(patch.root())
 		container := findItem(nodeAt(pod, "containers"), "clouddriver")
 		setKey(container, "name", scalarNode(containerName))
-		if p.customPluginsPath != "" {
-			putItem(container, "volumeMounts", jarMount(p.customPluginsPath))
+		if r.clouddriver.customPluginsPath != "" {
+			putItem(container, "volumeMounts", jarMount(r.clouddriver.customPluginsPath))
 		}
 		for _, constraint := range listItems(nodeAt(pod, "topologySpreadConstraints")) {
-			setKey(nodeAt(constraint, "labelSelector"), "matchLabels", p.podLabels(i))
+			setKey(nodeAt(constraint, "labelSelector"), "matchLabels", r.podLabels(i))
 		}
-		if p.base.spinnaker != nil &&
-			len(p.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
+		if r.base.spinnaker != nil &&
+			len(r.spinnaker.clouddrivers[i].Spec.Template.Spec.TopologySpreadConstraints) > 0 {
 			removeKeys(pod, "topologySpreadConstraints") // Keep the user's constraints, which the patch would replace.
 		}
 		// Set fsGroup, because the containers need group access to read their mounted Secrets.
 		setKey(ensureMapping(pod, "securityContext"), "fsGroup", numberNode(defaultClouddriverUID))
-		p.customizePodSpec(pod)
+		r.customizePodSpec(pod)
 
 		name := service + ".yml"
 		files[componentDir+"/"+name] = patch
@@ -149,15 +149,15 @@ func jarMount(directory string) *yaml.Node {
 // profilePatches returns the JSON patches that add Fairlead's profile to the configuration volume of each Deployment.
 // The template assumes that this volume has index 0, but the user's patches may have moved it. profilePatches therefore
 // returns one patch for each index that occurs.
-func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
+func (r kustomizeRenderer) profilePatches(template *yaml.Node) (patches []*yaml.Node, err error) {
 	services := strings.Split(scalarAt(template, "target", "name"), "|")
 	byIndex := map[int][]string{}
-	if p.spinnaker == nil {
-		byIndex[0] = slices.Concat(p.clouddriverServices,
+	if r.spinnaker == nil {
+		byIndex[0] = slices.Concat(r.clouddriver.services,
 			slices.DeleteFunc(services, func(s string) bool { return s == "clouddriver" }))
 	} else {
-		for i := range p.spinnaker.deployments {
-			d := &p.spinnaker.deployments[i]
+		for i := range r.spinnaker.deployments {
+			d := &r.spinnaker.deployments[i]
 			isClouddriver := clouddriverSortOrder(d) >= 0
 			if !isClouddriver && !slices.Contains(services, serviceName(d)) {
 				continue
@@ -169,7 +169,7 @@ func (p *plan) profilePatches(template *yaml.Node) (patches []*yaml.Node, err er
 				return nil, fmt.Errorf("cannot add the plugin's settings to Deployment %s: the volume at %s is not a "+
 					"projected volume; make it one, as in spinnaker-kustomize", d.Name, configDirectory)
 			default:
-				p.warn("Cannot raise the HTTP header limit of Deployment %s, which has no projected volume at %s. Set "+
+				r.warn("Cannot raise the HTTP header limit of Deployment %s, which has no projected volume at %s. Set "+
 					"server.max-http-request-header-size to 256KB in its profile.", d.Name, configDirectory)
 			}
 		}

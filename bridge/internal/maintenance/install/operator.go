@@ -11,19 +11,21 @@ import (
 	"github.com/fairlead/fairlead/operator"
 )
 
-// renderOperator generates the kustomize component that adds Fairlead to a SpinnakerService. The component needs no
+type operatorRenderer struct{ *renderer }
+
+// render generates the kustomize component that adds Fairlead to a SpinnakerService. The component needs no
 // edits for the namespace, which it copies from the SpinnakerService. It also works whether or not Clouddriver is split
 // into several services.
-func (p *plan) renderOperator(files fileSet) error {
-	if err := p.addEmbeddedFiles(files, componentDir, operator.Files, "spinnakerservice"); err != nil {
+func (r operatorRenderer) render(files fileSet) error {
+	if err := r.addEmbeddedFiles(files, componentDir, operator.Files, "spinnakerservice"); err != nil {
 		return err
 	}
 	component := files[componentDir+"/"+kustomizationFile].root()
 	profiles := nodeAt(files[componentDir+"/profile.yml"].root(), "spec", "spinnakerConfig", "profiles")
-	p.keepLargerHeaderLimits(nodeAt(profiles, "spinnaker"))
-	editPatch := p.customizePodSpec
-	if p.standalone {
-		plugin, err := p.addStandaloneBridges(files, nodeAt(profiles, "clouddriver"))
+	r.keepLargerHeaderLimits(nodeAt(profiles, "spinnaker"))
+	editPatch := r.customizePodSpec
+	if r.standalone {
+		plugin, err := r.addStandaloneBridges(files, nodeAt(profiles, "clouddriver"))
 		if err != nil {
 			return err
 		}
@@ -31,21 +33,21 @@ func (p *plan) renderOperator(files fileSet) error {
 		removeItems(component, "resources", "service.yml")
 		editPatch = func(pod *yaml.Node) {
 			removeSidecar(pod, plugin)
-			p.customizePodSpec(pod)
+			r.customizePodSpec(pod)
 		}
 	} else {
-		p.editAgentService(files[componentDir+"/service.yml"].root())
+		r.editAgentService(files[componentDir+"/service.yml"].root())
 	}
-	if p.customPluginsPath != "" || p.deployedSpinnaker != nil {
+	if r.clouddriver.customPluginsPath != "" || !r.isOffline {
 		// Set the plugin directory explicitly, because Halyard does not set one for some Spinnaker versions.
 		setKey(ensureMapping(profiles, "clouddriver", "spinnaker", "extensibility"), "plugins-root-path",
-			scalarNode(p.pluginsDirectory()))
+			scalarNode(r.clouddriver.pluginsDirectory))
 	}
 
 	var err error
 	edit := func(patch *yaml.Node) {
 		editPatch(podSpec(patch))
-		p.remountPluginJar(podSpec(patch))
+		r.remountPluginJar(podSpec(patch))
 	}
 	for _, name := range files.names() {
 		if len(files[name].documents) == 0 {
@@ -65,17 +67,17 @@ func (p *plan) renderOperator(files fileSet) error {
 
 // remountPluginJar changes the mount path of the plugin jar to the user's plugin directory, unless the jar is already
 // mounted there.
-func (p *plan) remountPluginJar(pod *yaml.Node) {
-	if p.customPluginsPath == "" {
+func (r operatorRenderer) remountPluginJar(pod *yaml.Node) {
+	if r.clouddriver.customPluginsPath == "" {
 		return
 	}
 	for _, container := range listItems(nodeAt(pod, "containers")) {
 		mounts := listItems(nodeAt(container, "volumeMounts"))
 		i := slices.IndexFunc(mounts, func(mount *yaml.Node) bool { return scalarAt(mount, "subPath") == pluginJar })
 		if i >= 0 && !slices.ContainsFunc(mounts, func(mount *yaml.Node) bool {
-			return scalarAt(mount, "mountPath") == path.Join(p.customPluginsPath, pluginJar)
+			return scalarAt(mount, "mountPath") == path.Join(r.clouddriver.customPluginsPath, pluginJar)
 		}) {
-			mounts[i] = jarMount(p.customPluginsPath)
+			mounts[i] = jarMount(r.clouddriver.customPluginsPath)
 		}
 	}
 }
@@ -83,13 +85,13 @@ func (p *plan) remountPluginJar(pod *yaml.Node) {
 // addStandaloneBridges adds the bridges' Deployment to the kustomize component, and configures a Clouddriver profile to
 // connect to those bridges. It returns the patch for Clouddriver's pod, which adds the volume with the plugin's
 // certificate.
-func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.Node, error) {
+func (r *renderer) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.Node, error) {
 	source := fileSet{}
-	if err := p.addEmbeddedFiles(source, "", operator.Files, "kustomize-bridges"); err != nil {
+	if err := r.addEmbeddedFiles(source, "", operator.Files, "kustomize-bridges"); err != nil {
 		return nil, err
 	}
 	files[componentDir+"/bridges.yml"] = source["bridges.yml"]
-	p.customizeResources(source["bridges.yml"])
+	r.customizeResources(source["bridges.yml"])
 	putItem(files[componentDir+"/"+kustomizationFile].root(), "resources", scalarNode("bridges.yml"))
 
 	plugin := []string{"spinnaker", "extensibility", "plugins", "Fairlead.Bridge"}

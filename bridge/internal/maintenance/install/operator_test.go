@@ -86,7 +86,7 @@ func TestOperator_RunsStandaloneBridges(t *testing.T) {
 	d := applyPatches(t, objects)
 	expectEqual(t, "containers", len(d.Spec.Template.Spec.Containers), 1)
 	expectEqual(t, "certificate", *mountedSecretKey(d, mainContainer(d), "/etc/fairlead-plugin/tls.crt"),
-		secretKeyRef{pluginCertSecret, "tls.crt"})
+		secretKeyRef{secret: pluginCertSecret, key: "tls.crt"})
 	expectEqual(t, "index of the key's volume", volumeIndex(d, keySecretName), -1)
 	expectContains(t, toYAML(t, objects.find(spinnakerServiceKind, "spinnaker")),
 		"bridge: https://fairlead-bridge:9092")

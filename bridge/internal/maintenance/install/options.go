@@ -188,7 +188,7 @@ func (s secretKeyRef) String() string { return "key " + s.key + " of Secret " + 
 
 func parseSecretKey(text string) (secretKeyRef, bool) {
 	secret, key, _ := strings.Cut(text, "/")
-	return secretKeyRef{secret, key},
+	return secretKeyRef{secret: secret, key: key},
 		len(validation.IsDNS1123Subdomain(secret)) == 0 && len(validation.IsConfigMapKey(key)) == 0
 }
 

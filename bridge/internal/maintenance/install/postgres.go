@@ -9,9 +9,9 @@ import (
 )
 
 // addAdministratorStep adds a statement that must run in PostgreSQL before the bridges restart.
-func (p *plan) addAdministratorStep(description, statement string) {
-	p.prerequisites = append(p.prerequisites, Step{description + ". Run this as a database administrator",
-		[]string{statement + ";"}})
+func (r *databaseResolver) addAdministratorStep(description, statement string) {
+	r.addStep(description+". Run this as a database administrator",
+		statement+";")
 }
 
 // differsOnlyInSchema reports whether two locations name different schemas of one PostgreSQL database.
@@ -31,26 +31,26 @@ func schemaName(location dsn.Location) string {
 
 // addPostgresPrivilegeSteps adds the statements that the bridges' user needs, because in PostgreSQL only the user that
 // created a table can use it.
-func (p *plan) addPostgresPrivilegeSteps(selected dsn.Location) {
-	user, installedUser := dsnUser(p.database.dsn), dsnUser(p.installedDSN())
-	installed, _ := dsn.Locate(p.installedDSN())
+func (r *databaseResolver) addPostgresPrivilegeSteps(selected dsn.Location) {
+	user, installedUser := dsnUser(r.database.dsn), dsnUser(r.installedDSN())
+	installed, _ := dsn.Locate(r.installedDSN())
 	keepsTables := installed.IsSameDatabase(selected) || differsOnlyInSchema(installed, selected)
-	wasPolling := p.cache.wasPolling()
+	wasPolling := r.cache.wasPolling()
 	var granted string
 	if isUnchanged := !wasPolling && user == installedUser && installed.IsSameDatabase(selected); !isUnchanged &&
-		!p.cache.isPolling() {
-		switch owner := p.clouddriverUser(); {
+		!r.cache.isPolling() {
+		switch owner := r.clouddriverUser(); {
 		case owner == "" && wasPolling:
-			p.addAdministratorStep("Unless "+user+" is the user of Clouddriver's default connection pool, give it "+
+			r.addAdministratorStep("Unless "+user+" is the user of Clouddriver's default connection pool, give it "+
 				"access to that user's tables", store.GrantRoleSQL("CLOUDDRIVER_USER", user))
 		case owner != "" && owner != user:
 			granted = owner
-			p.addAdministratorStep("Give the bridges access to Clouddriver's tables", store.GrantRoleSQL(owner, user))
+			r.addAdministratorStep("Give the bridges access to Clouddriver's tables", store.GrantRoleSQL(owner, user))
 		}
 	}
 	if keepsTables && installedUser != user && installedUser != granted {
 		selected.Schema = cmp.Or(selected.Schema, installed.Schema)
-		p.addAdministratorStep("Just before you apply the changes, give the fairlead_* tables to the new database user",
+		r.addAdministratorStep("Just before you apply the changes, give the fairlead_* tables to the new database user",
 			store.ChangeTableOwnerSQL(schemaName(selected), installedUser, user))
 	}
 }

@@ -66,10 +66,10 @@ func (b *previousBridge) envValue(name string) string {
 
 // installedDSN returns the DSN of the installed bridge. It returns "" if the DSN is unknown, or if it contains a
 // password and therefore must not be copied.
-func (p *plan) installedDSN() string {
-	text, _, _ := p.installedVariable(dsnEnvVar)
-	user, _, _ := p.installedVariable(databaseUserEnvVar)
-	caFile, _, _ := p.installedVariable(caFileEnvVar)
+func (s *sources) installedDSN() string {
+	text, _, _ := s.installedVariable(dsnEnvVar)
+	user, _, _ := s.installedVariable(databaseUserEnvVar)
+	caFile, _, _ := s.installedVariable(caFileEnvVar)
 	connection, err := dsn.Parse(text, dsn.Settings{User: user, HasCA: dsn.IsPostgres(text) && caFile != ""})
 	if err != nil || connection.Password != "" {
 		return ""
@@ -88,34 +88,34 @@ func (b *previousBridge) secretKeyForFileVariable(name string) *secretKeyRef {
 
 // warnAboutDroppedVariables warns about FAIRLEAD_ environment variables that the installed bridge has but the output
 // does not set.
-func (p *plan) warnAboutDroppedVariables(files fileSet) {
-	if p.previousBridge == nil {
+func (r *renderer) warnAboutDroppedVariables(files fileSet) {
+	if r.previousBridge == nil {
 		return
 	}
 	// Do not warn about the variables that only a sidecar bridge needs. They are dropped on purpose when the user
 	// switches to standalone bridges.
 	sidecarVariables := []string{"FAIRLEAD_PLUGIN_SECRET_FILE", "FAIRLEAD_PLUGIN_OUTLIVE"}
 	var dropped []string
-	for _, e := range p.previousBridge.container.Env {
+	for _, e := range r.previousBridge.container.Env {
 		if strings.HasPrefix(e.Name, "FAIRLEAD_") && !files.containsText(e.Name) &&
-			!slices.Contains(sidecarVariables, e.Name) && !p.isReplacedByBridgeConfig(e.Name) {
+			!slices.Contains(sidecarVariables, e.Name) && !r.bridge.isReplacedByConfig(e.Name) {
 			dropped = append(dropped, e.Name)
 		}
 	}
 	if len(dropped) > 0 {
-		p.warn("The installed bridge sets %s, and the new files do not. Move these settings to the bridge "+
+		r.warn("The installed bridge sets %s, and the new files do not. Move these settings to the bridge "+
 			"configuration and pass it with --bridge-config.", strings.Join(dropped, ", "))
 	}
 }
 
 // installedVariable returns the value of a variable of the installed bridge, which it looks for in the cluster and then
 // in Halyard's configuration. found is false if neither has a bridge.
-func (p *plan) installedVariable(name string) (value, source string, found bool) {
-	if p.previousBridge != nil {
-		return p.previousBridge.envValue(name), previousBridgeSource, true
+func (s *sources) installedVariable(name string) (value, source string, found bool) {
+	if s.previousBridge != nil {
+		return s.previousBridge.envValue(name), previousBridgeSource, true
 	}
-	if p.base.halyard != nil {
-		for _, sidecars := range mappingEntries(nodeAt(p.base.halyard.deploymentEnvironment(), "sidecars")) {
+	if s.base.halyard != nil {
+		for _, sidecars := range mappingEntries(nodeAt(s.base.halyard.deploymentEnvironment(), "sidecars")) {
 			if bridge := findItem(sidecars, bridgeContainerName); bridge != nil {
 				return scalarAt(bridge, "env", name), "--base", true
 			}
@@ -138,9 +138,9 @@ func configuredValue(bridgeConfig []byte, section, key string) string {
 	return ""
 }
 
-// isReplacedByBridgeConfig reports whether the user has moved a variable of the installed bridge to the bridge
+// isReplacedByConfig reports whether the user has moved a variable of the installed bridge to the bridge
 // configuration.
-func (p *plan) isReplacedByBridgeConfig(variable string) bool {
-	return variable == healthFailAfterEnvVar && configuredValue(p.bridgeConfig, "health", "failAfter") != "" ||
-		variable == cacheModeEnvVar && configuredValue(p.bridgeConfig, "cache", "mode") != ""
+func (b bridgeSettings) isReplacedByConfig(variable string) bool {
+	return variable == healthFailAfterEnvVar && configuredValue(b.config, "health", "failAfter") != "" ||
+		variable == cacheModeEnvVar && configuredValue(b.config, "cache", "mode") != ""
 }

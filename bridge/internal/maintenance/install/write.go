@@ -40,19 +40,9 @@ func resolvePath(path string) (string, error) {
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
-// relativePath returns the slash-separated path from a directory to a target.
-func relativePath(directory, target string) (string, error) {
-	directory, err := resolvePath(directory)
-	if err != nil {
-		return "", err
-	}
-	relative, err := filepath.Rel(directory, target)
-	return filepath.ToSlash(relative), err
-}
-
-// write writes the files to a staging directory, calls verify on it, and then moves the files to directory. The staging
+// writeFiles writes the files to a staging directory, calls verify on it, and then moves the files to directory. The staging
 // directory has the same parent as directory, so relative paths to the base work from both.
-func (s fileSet) write(directory string, verify func(staged string) error) (err error) {
+func writeFiles(files fileSet, directory string, verify func(staged string) error) (err error) {
 	if directory, err = resolvePath(directory); err != nil {
 		return err
 	}
@@ -76,8 +66,8 @@ func (s fileSet) write(directory string, verify func(staged string) error) (err 
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(staged)) }()
 	// In sorted order, .gitignore precedes the secrets, so Git ignores them even if the process is killed.
-	for _, name := range s.names() {
-		if err := s[name].write(filepath.Join(staged, filepath.FromSlash(name))); err != nil {
+	for _, name := range files.names() {
+		if err := writeFile(files[name], filepath.Join(staged, filepath.FromSlash(name))); err != nil {
 			return writeError(directory, err)
 		}
 	}
@@ -92,8 +82,8 @@ func (s fileSet) write(directory string, verify func(staged string) error) (err 
 
 // warnAboutStagingDirs warns about the staging directories of killed runs. It does not delete them, because a
 // concurrent run may own one.
-func (p *plan) warnAboutStagingDirs() {
-	directory, err := resolvePath(p.OutputDir)
+func warnAboutStagingDirs(outputDir string, result *Result) {
+	directory, err := resolvePath(outputDir)
 	if err != nil {
 		return
 	}
@@ -101,7 +91,7 @@ func (p *plan) warnAboutStagingDirs() {
 	entries, _ := os.ReadDir(parent) // The output is complete, so an unreadable parent is not an error.
 	for _, entry := range entries {
 		if entry.IsDir() && strings.HasPrefix(entry.Name(), stagingPrefix) {
-			p.warn("An interrupted run left %s, which can contain the encryption key and the database password. "+
+			result.warn("An interrupted run left %s, which can contain the encryption key and the database password. "+
 				"Delete it.", filepath.Join(parent, entry.Name()))
 		}
 	}
@@ -111,7 +101,7 @@ func writeError(directory string, err error) error {
 	return fmt.Errorf("cannot write %s: %w; specify an --output-dir whose parent directory is writable", directory, err)
 }
 
-func (f *outputFile) write(path string) error {
+func writeFile(f *outputFile, path string) error {
 	content, err := f.content()
 	if err != nil {
 		return err
@@ -155,7 +145,7 @@ func moveIntoPlace(staged, directory string) error {
 
 // verifyOutput builds the staged files with kustomize. If Fairlead's component does not fit the base, the user gets the
 // error now instead of from a later "kubectl apply".
-func (p *plan) verifyOutput(staged string) error {
+func verifyOutput(p plan, staged string) error {
 	if !isFile(filepath.Join(staged, kustomizationFile)) {
 		return nil
 	}
