@@ -158,6 +158,17 @@ linters:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/registry$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/member$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/job$, desc: "imports point down"}
+        install-detect:
+          files: ["**/maintenance/install/*/*.go"]
+          deny:
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/maintenance/install/render, desc: "detection does not depend on rendering"}
+        install-render:
+          files: ["**/maintenance/install/render/*.go", "!$test"]
+          deny:
+            - {pkg: os, desc: "rendering reads only the plan"}
+            - {pkg: net, desc: "rendering reads only the plan"}
+            - {pkg: k8s.io/client-go, desc: "rendering reads only the plan"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/maintenance/discovery, desc: "rendering reads only the plan"}
         accounts:
           files:
             - "**/bridge/internal/accounts/**"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -29,7 +29,7 @@ func TestInstall_ShowsDefaultsAndNextStepsWithoutAKubeconfig(t *testing.T) {
 }
 
 func TestInstall_PrintsJSON(t *testing.T) {
-	var result install.Result
+	var result report.Report
 	must.NoError(t, json.Unmarshal([]byte(expectOutput(t, installArguments(t)+" -o json", 0)), &result))
 	if !slices.Contains(result.Files, "optional/uninstall.yml") || !result.Settings[0].IsDefault {
 		t.Errorf("unexpected result: %+v", result)

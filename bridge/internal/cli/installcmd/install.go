@@ -9,11 +9,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 )
 
 // NewCommand returns the "install" command.
 func NewCommand(o *cmdutil.Options) *cobra.Command {
-	var settings install.Options
+	var settings detect.Options
 	var offline, split, openShift, besideArmory bool
 	c := &cobra.Command{
 		Use:   "install",
@@ -143,20 +146,20 @@ Cache modes:
 	c.MarkFlagsMutuallyExclusive("database-ca-file", "database-ca-secret")
 	// Ignore the errors, which occur only if a flag does not exist.
 	_ = c.RegisterFlagCompletionFunc("cache-mode",
-		cobra.FixedCompletions(install.CacheModes(), cobra.ShellCompDirectiveNoFileComp))
+		cobra.FixedCompletions(detect.CacheModes(), cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("method",
-		cobra.FixedCompletions(install.MethodNames(), cobra.ShellCompDirectiveNoFileComp))
+		cobra.FixedCompletions(spinnaker.MethodNames(), cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
 // withExitCode adds the matching exit code to an error from package install.
 func withExitCode(err error) error {
-	var installErr *install.Error
+	var installErr *report.Error
 	if !errors.As(err, &installErr) {
 		return err
 	}
-	return &cmdutil.ExitError{Message: err.Error(), Code: map[install.ErrorReason]int{
-		install.InvalidOption: cmdutil.ExitUsage, install.Unreachable: cmdutil.ExitUnreachable,
-		install.Denied: cmdutil.ExitDenied, install.NotFound: cmdutil.ExitNotFound,
+	return &cmdutil.ExitError{Message: err.Error(), Code: map[report.ErrorReason]int{
+		report.InvalidOption: cmdutil.ExitUsage, report.Unreachable: cmdutil.ExitUnreachable,
+		report.Denied: cmdutil.ExitDenied, report.NotFound: cmdutil.ExitNotFound,
 	}[installErr.Reason]}
 }

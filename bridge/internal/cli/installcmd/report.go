@@ -11,11 +11,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
-	"github.com/fairlead/fairlead/bridge/internal/maintenance/install"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-func printInstallResult(o *cmdutil.Options, out io.Writer, result *install.Result, directory,
+func printInstallResult(o *cmdutil.Options, out io.Writer, result *report.Report, directory,
 	offlineReason string) error {
 	switch o.OutputFormat {
 	case "json":

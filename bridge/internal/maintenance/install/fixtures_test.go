@@ -21,6 +21,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -82,13 +86,13 @@ func toYAML(t *testing.T, value any) string {
 
 func buildObjects(t *testing.T, directory string) objectSet {
 	t.Helper()
-	manifests, err := kustomizeBuild(directory)
+	manifests, err := spinnaker.KustomizeBuild(directory)
 	must.NoError(t, err)
 	return parseObjects(t, string(manifests))
 }
 
 func secretObject(t *testing.T, namespace, name string, data map[string]string) objectSet {
-	secret := corev1.Secret{Data: mergeData(nil, data)}
+	secret := corev1.Secret{Data: spinnaker.MergeData(nil, data)}
 	secret.APIVersion, secret.Kind, secret.Namespace, secret.Name = "v1", "Secret", namespace, name
 	return parseObjects(t, toYAML(t, secret))
 }
@@ -184,7 +188,7 @@ func (f fakeCluster) respond(r *http.Request) (int, any) {
 func writeTree(t *testing.T, directory string, files map[string]string) string {
 	t.Helper()
 	for name, content := range files {
-		must.NoError(t, writeFile(&outputFile{rawContent: []byte(content)}, filepath.Join(directory, name)))
+		must.NoError(t, writeFile(&render.File{RawContent: []byte(content)}, filepath.Join(directory, name)))
 	}
 	return directory
 }
@@ -198,13 +202,13 @@ func overlayBase(t *testing.T, fields string) string {
 
 // output is the result of a successful run.
 type output struct {
-	*Result
+	*report.Report
 	t   *testing.T
 	dir string
 }
 
 // run runs the command, and checks that secrets appear only in private files.
-func run(t *testing.T, options Options) output {
+func run(t *testing.T, options detect.Options) output {
 	t.Helper()
 	options.Registry, options.OutputDir = testRegistry, cmp.Or(options.OutputDir, filepath.Join(t.TempDir(), "out"))
 	result, err := Run(t.Context(), options)
@@ -257,7 +261,7 @@ func (o output) build() objectSet { return buildObjects(o.t, o.dir) }
 // expect checks the value of a setting, and a part of its source.
 func (o output) expect(name, value, source string) {
 	o.t.Helper()
-	if !slices.ContainsFunc(o.Settings, func(s Setting) bool {
+	if !slices.ContainsFunc(o.Settings, func(s report.Setting) bool {
 		return s.Name == name && s.Value == value && strings.Contains(s.Source, source)
 	}) {
 		o.t.Errorf("want %s = %q from %q, got %+v", name, value, source, o.Settings)
@@ -284,7 +288,7 @@ func expectEqual[T comparable](t *testing.T, what string, got, want T) {
 func bridgeOf(t *testing.T, objects objectSet, deployment string) (*appsv1.Deployment, *corev1.Container) {
 	t.Helper()
 	d := decode[appsv1.Deployment](t, objects, "Deployment", deployment)
-	bridge := findContainer(d, bridgeContainerName)
+	bridge := spinnaker.FindContainer(d, spinnaker.BridgeContainerName)
 	if bridge == nil {
 		t.Fatalf("Deployment %s has no bridge", deployment)
 	}
@@ -294,9 +298,9 @@ func bridgeOf(t *testing.T, objects objectSet, deployment string) (*appsv1.Deplo
 // mountedFile returns the content of the file that a variable of a container names.
 func mountedFile(t *testing.T, objects objectSet, d *appsv1.Deployment, c *corev1.Container, name string) string {
 	t.Helper()
-	ref := mountedSecretKey(d, c, literalEnvValue(c, name))
+	ref := spinnaker.MountedSecretKey(d, c, spinnaker.LiteralEnvValue(c, name))
 	if ref == nil {
-		t.Fatalf("no Secret is mounted at %s=%q", name, literalEnvValue(c, name))
+		t.Fatalf("no Secret is mounted at %s=%q", name, spinnaker.LiteralEnvValue(c, name))
 	}
-	return string(decode[corev1.Secret](t, objects, "Secret", ref.secret).Data[ref.key])
+	return string(decode[corev1.Secret](t, objects, "Secret", ref.Secret).Data[ref.Key])
 }

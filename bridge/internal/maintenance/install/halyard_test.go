@@ -11,6 +11,10 @@ import (
 	"go.yaml.in/yaml/v3"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -44,62 +48,66 @@ deploymentConfigurations:
 // document parses the first document of a file, and fails on duplicate keys.
 func (o output) document(name string) *yaml.Node {
 	o.t.Helper()
-	documents, err := parseYAML([]byte(o.read(name)))
+	documents, err := yamledit.Parse([]byte(o.read(name)))
 	must.NoError(o.t, err)
-	must.NoError(o.t, checkDuplicateKeys(name, documents[0]))
-	return rootNode(documents[0])
+	must.NoError(o.t, render.CheckDuplicateKeys(name, documents[0]))
+	return yamledit.Root(documents[0])
 }
 
 func itemNames(n *yaml.Node) string {
 	var names []string
-	for _, item := range listItems(n) {
-		names = append(names, itemName(item))
+	for _, item := range yamledit.Items(n) {
+		names = append(names, yamledit.ItemName(item))
 	}
 	return strings.Join(names, " ")
 }
 
 func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
-	out := run(t, Options{BasePath: halyardHome(t, false), ImagePullSecret: "pull"})
+	out := run(t, detect.Options{BasePath: halyardHome(t, false), ImagePullSecret: "pull"})
 	expectContains(t, out.read("halyard/config"), "# The team's comment.", "password-from-config")
-	deployments := nodeAt(out.document("halyard/config"), "deploymentConfigurations")
-	if len(nodeAt(findItem(deployments, "staging"), "deploymentEnvironment", "sidecars").Content) > 0 {
+	deployments := yamledit.Get(out.document("halyard/config"), "deploymentConfigurations")
+	if len(yamledit.Get(yamledit.FindItem(deployments, "staging"), "deploymentEnvironment", "sidecars").Content) > 0 {
 		t.Error("the sidecar was added to another deployment through an alias")
 	}
-	environment := nodeAt(findItem(deployments, "prod"), "deploymentEnvironment")
-	expectEqual(t, "sidecars", itemNames(nodeAt(environment, "sidecars", "spin-clouddriver")), bridgeContainerName)
-	initContainers := nodeAt(environment, "initContainers", "clouddriver")
+	environment := yamledit.Get(yamledit.FindItem(deployments, "prod"), "deploymentEnvironment")
+	expectEqual(t, "sidecars", itemNames(yamledit.Get(environment, "sidecars", "spin-clouddriver")),
+		spinnaker.BridgeContainerName)
+	initContainers := yamledit.Get(environment, "initContainers", "clouddriver")
 	expectEqual(t, "init containers", itemNames(initContainers), "other-plugin fairlead-plugin")
-	expectEqual(t, "the init container's volume", itemNames(nodeAt(findItem(initContainers, pluginContainerName), "volumeMounts")),
+	expectEqual(t, "the init container's volume",
+		itemNames(yamledit.Get(yamledit.FindItem(initContainers, spinnaker.PluginContainerName), "volumeMounts")),
 		"plugins")
 
-	settings := nodeAt(out.document("halyard/prod/service-settings/clouddriver.yml"), "kubernetes")
-	expectEqual(t, "volumes", itemNames(nodeAt(settings, "volumes")), "plugins")
-	expectEqual(t, "pull secrets", itemNames(nodeAt(settings, "imagePullSecrets")), "pull")
+	settings := yamledit.Get(out.document("halyard/prod/service-settings/clouddriver.yml"), "kubernetes")
+	expectEqual(t, "volumes", itemNames(yamledit.Get(settings, "volumes")), "plugins")
+	expectEqual(t, "pull secrets", itemNames(yamledit.Get(settings, "imagePullSecrets")), "pull")
 	expectEqual(t, "IDs",
-		scalarAt(settings, "securityContext", "runAsUser")+" "+scalarAt(settings, "securityContext", "fsGroup"),
+		yamledit.GetString(settings, "securityContext", "runAsUser")+" "+yamledit.GetString(settings, "securityContext",
+			"fsGroup"),
 		"2000 10111")
 
 	const profileName = "halyard/prod/profiles/clouddriver-local.yml"
 	profile := out.document(profileName)
 	for _, plugin := range []string{"Acme.Other", "Fairlead.Bridge"} {
-		expectEqual(t, plugin, scalarAt(profile, "spinnaker", "extensibility", "plugins", plugin, "enabled"), "true")
+		expectEqual(t, plugin, yamledit.GetString(profile, "spinnaker", "extensibility", "plugins", plugin, "enabled"),
+			"true")
 	}
 	expectEqual(t, "kubernetes.enabled",
-		scalarAt(profile, "kubernetes.enabled")+scalarAt(profile, "kubernetes", "enabled"), "true")
+		yamledit.GetString(profile, "kubernetes.enabled")+yamledit.GetString(profile, "kubernetes", "enabled"), "true")
 	expectContains(t, out.read(profileName), "---\nspring: {profiles: ro}\nsql: {read-only: true}\n")
 	expectContains(t, fmt.Sprint(out.Steps), "cp -R "+out.dir+"/halyard/. ")
 }
 
 func TestHalyard_MergesOnlyOnce(t *testing.T) {
 	for _, split := range []bool{false, true} {
-		first := run(t, Options{BasePath: halyardHome(t, split)})
+		first := run(t, detect.Options{BasePath: halyardHome(t, split)})
 		home := filepath.Join(t.TempDir(), "hal")
-		must.NoError(t, os.CopyFS(home, os.DirFS(filepath.Join(first.dir, halyardDir))))
-		_, err := Run(t.Context(), Options{Registry: testRegistry, OutputDir: t.TempDir(), BasePath: home})
+		must.NoError(t, os.CopyFS(home, os.DirFS(filepath.Join(first.dir, render.HalyardDir))))
+		_, err := Run(t.Context(), detect.Options{Registry: testRegistry, OutputDir: t.TempDir(), BasePath: home})
 		expectContains(t, fmt.Sprint(err), "needs no new encryption key")
-		second := run(t, Options{BasePath: home, UseExistingKey: true})
+		second := run(t, detect.Options{BasePath: home, UseExistingKey: true})
 		for _, name := range first.Files {
-			if strings.HasPrefix(name, halyardDir+"/") {
+			if strings.HasPrefix(name, render.HalyardDir+"/") {
 				var before, after any
 				must.NoError(t, first.document(name).Decode(&before))
 				must.NoError(t, second.document(name).Decode(&after))
@@ -110,43 +118,50 @@ func TestHalyard_MergesOnlyOnce(t *testing.T) {
 }
 
 func TestHalyard_CoversEverySplitService(t *testing.T) {
-	out := run(t, Options{BasePath: halyardHome(t, true)})
-	environment := nodeAt(findItem(nodeAt(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
+	out := run(t, detect.Options{BasePath: halyardHome(t, true)})
+	environment := yamledit.Get(yamledit.FindItem(yamledit.Get(out.document("halyard/config"),
+		"deploymentConfigurations"), "prod"),
 		"deploymentEnvironment")
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro", "clouddriver-caching"} {
-		expectEqual(t, "sidecars of "+service, itemNames(nodeAt(environment, "sidecars", "spin-"+service)),
-			bridgeContainerName)
+		expectEqual(t, "sidecars of "+service, itemNames(yamledit.Get(environment, "sidecars", "spin-"+service)),
+			spinnaker.BridgeContainerName)
 		settings := out.document("halyard/prod/service-settings/" + service + ".yml")
-		expectEqual(t, "volumes of "+service, itemNames(nodeAt(settings, "kubernetes", "volumes")), pluginContainerName)
+		expectEqual(t, "volumes of "+service, itemNames(yamledit.Get(settings, "kubernetes", "volumes")),
+			spinnaker.PluginContainerName)
 	}
 	expectContains(t, fmt.Sprint(out.Warnings), "Clouddriver has other plugins")
-	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service", sidecarServiceName).Spec.Selector["cluster"],
+	expectEqual(t, "selector", decode[corev1.Service](t, out.build(), "Service",
+		detect.SidecarServiceName).Spec.Selector["cluster"],
 		"spin-clouddriver-rw")
 }
 
 func TestHalyard_RunsStandaloneBridges(t *testing.T) {
-	out := run(t, Options{Method: Standalone, BasePath: halyardHome(t, false)})
-	if strings.Contains(out.read("halyard/config"), "name: "+bridgeContainerName) {
+	out := run(t, detect.Options{Method: spinnaker.Standalone, BasePath: halyardHome(t, false)})
+	if strings.Contains(out.read("halyard/config"), "name: "+spinnaker.BridgeContainerName) {
 		t.Error("Halyard's config has a sidecar")
 	}
 	expectContains(t, out.read("halyard/prod/profiles/clouddriver-local.yml"), "bridge: https://fairlead-bridge:9092")
-	expectContains(t, out.read("halyard/prod/service-settings/clouddriver.yml"), "id: "+pluginCertSecret)
+	expectContains(t, out.read("halyard/prod/service-settings/clouddriver.yml"), "id: "+render.PluginCertSecret)
 	_, bridge := bridgeOf(t, out.build(), "fairlead-bridge")
-	expectEqual(t, "address", literalEnvValue(bridge, advertiseAddressEnvVar), "fairlead-bridge-grpc.delivery.svc:9091")
+	expectEqual(t, "address", spinnaker.LiteralEnvValue(bridge, detect.AdvertiseAddressEnvVar),
+		"fairlead-bridge-grpc.delivery.svc:9091")
 }
 
 func TestHalyard_MountsEachSplitServicesOwnPluginVolume(t *testing.T) {
 	home := halyardHome(t, true)
 	settings := filepath.Join(home, "prod/service-settings")
 	must.NoError(t, os.Rename(settings+"/clouddriver.yml", settings+"/clouddriver-rw.yml"))
-	out := run(t, Options{BasePath: home})
-	lists := nodeAt(findItem(nodeAt(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
+	out := run(t, detect.Options{BasePath: home})
+	lists := yamledit.Get(yamledit.FindItem(yamledit.Get(out.document("halyard/config"), "deploymentConfigurations"),
+		"prod"),
 		"deploymentEnvironment", "initContainers")
-	for service, volume := range map[string]string{"clouddriver-rw": "plugins", "clouddriver-ro": pluginContainerName} {
+	for service, volume := range map[string]string{"clouddriver-rw": "plugins",
+		"clouddriver-ro": spinnaker.PluginContainerName} {
 		// Halyard uses the shared list for a service that has none.
-		containers := cmp.Or(nodeAt(lists, "spin-"+service), nodeAt(lists, "clouddriver"))
+		containers := cmp.Or(yamledit.Get(lists, "spin-"+service), yamledit.Get(lists, "clouddriver"))
 		expectEqual(t, "init containers of "+service, itemNames(containers), "other-plugin fairlead-plugin")
-		expectEqual(t, "plugin volume of "+service, itemNames(nodeAt(findItem(containers, pluginContainerName), "volumeMounts")),
+		expectEqual(t, "plugin volume of "+service,
+			itemNames(yamledit.Get(yamledit.FindItem(containers, spinnaker.PluginContainerName), "volumeMounts")),
 			volume)
 	}
 }

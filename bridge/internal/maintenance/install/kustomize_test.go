@@ -11,33 +11,37 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
 // profilesOf returns the files in the configuration directory of a Deployment.
-func profilesOf(t *testing.T, objects objectSet, deployment string) map[string]profileFile {
+func profilesOf(t *testing.T, objects objectSet, deployment string) map[string]spinnaker.ProfileFile {
 	t.Helper()
-	files, err := mountedProfiles(decode[appsv1.Deployment](t, objects, "Deployment", deployment),
-		func(ref objectRef) (map[string][]byte, error) {
-			return mergeData(nil, decode[corev1.ConfigMap](t, objects, ref.kind, ref.name).Data), nil
+	files, err := spinnaker.MountedProfiles(decode[appsv1.Deployment](t, objects, "Deployment", deployment),
+		func(ref spinnaker.ObjectRef) (map[string][]byte, error) {
+			return spinnaker.MergeData(nil, decode[corev1.ConfigMap](t, objects, ref.Kind, ref.Name).Data), nil
 		})
 	must.NoError(t, err)
 	return files
 }
 
 func TestKustomize_InstallsIntoReleasedBase(t *testing.T) {
-	for method, deployment := range map[Method]string{Kustomize: "clouddriver", Standalone: "fairlead-bridge"} {
-		objects := run(t, Options{Method: method, BasePath: releasedBase, ImagePullSecret: "pull"}).build()
+	for method, deployment := range map[spinnaker.Method]string{spinnaker.Kustomize: "clouddriver",
+		spinnaker.Standalone: "fairlead-bridge"} {
+		objects := run(t, detect.Options{Method: method, BasePath: releasedBase, ImagePullSecret: "pull"}).build()
 		d, bridge := bridgeOf(t, objects, deployment)
-		expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "clouddriver_migrate@tcp(mariadb:3306)/clouddriver?tls=preferred")
-		expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordFileEnvVar), "password-from-base")
+		expectEqual(t, "DSN", spinnaker.LiteralEnvValue(bridge, detect.DSNEnvVar), "clouddriver_migrate@tcp(mariadb:3306)/clouddriver?tls=preferred")
+		expectEqual(t, "password", mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar), "password-from-base")
 		expectEqual(t, "key length", len(mountedFile(t, objects, d, bridge, "FAIRLEAD_KEY_FILE")), 45)
-		expectEqual(t, "registry", literalEnvValue(bridge, registryEnvVar), testRegistry)
+		expectEqual(t, "registry", spinnaker.LiteralEnvValue(bridge, detect.RegistryEnvVar), testRegistry)
 		expectEqual(t, "pull secrets", fmt.Sprint(d.Spec.Template.Spec.ImagePullSecrets), "[{pull}]")
 		for _, service := range []string{"clouddriver", "gate"} {
-			expectContains(t, string(profilesOf(t, objects, service)["fairlead/spinnaker.yml"].content), "256KB")
+			expectContains(t, string(profilesOf(t, objects, service)["fairlead/spinnaker.yml"].Content), "256KB")
 		}
-		expectContains(t, string(profilesOf(t, objects, "clouddriver")["fairlead/clouddriver.yml"].content),
+		expectContains(t, string(profilesOf(t, objects, "clouddriver")["fairlead/clouddriver.yml"].Content),
 			"Fairlead.Bridge")
 		for _, object := range objects {
 			expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "spinnaker")
@@ -47,7 +51,7 @@ func TestKustomize_InstallsIntoReleasedBase(t *testing.T) {
 
 func TestKustomize_FitsTheUsersPatches(t *testing.T) {
 	// A strategic merge patch puts the new volume and the new container first.
-	out := run(t, Options{BasePath: overlayBase(t, `namespace: delivery
+	out := run(t, detect.Options{BasePath: overlayBase(t, `namespace: delivery
 namePrefix: team-
 commonLabels: {team: delivery}
 secretGenerator: [{name: db, literals: [password=password-from-generator, other=x]}]
@@ -71,24 +75,25 @@ patches:
 `)})
 	objects := out.build()
 	d, bridge := bridgeOf(t, objects, "team-clouddriver")
-	expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordFileEnvVar), "password-from-generator")
+	expectEqual(t, "password", mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar), "password-from-generator")
 	expectContains(t, out.read("fairlead/clouddriver.yml"), "secretName: team-db\n")
 	expectEqual(t, "IDs", fmt.Sprint(*bridge.SecurityContext.RunAsUser, *bridge.SecurityContext.RunAsGroup,
 		*d.Spec.Template.Spec.SecurityContext.FSGroup), "2000 3000 4000")
-	expectEqual(t, "volume of other plugins", volumeMountedAt(d, "/plugins"), "plugins")
-	expectEqual(t, "volume of the jar", volumeMountedAt(d, "/plugins/"+pluginJar), pluginContainerName)
-	expectContains(t, string(profilesOf(t, objects, "team-clouddriver")["fairlead/clouddriver.yml"].content),
+	expectEqual(t, "volume of other plugins", spinnaker.VolumeMountedAt(d, "/plugins"), "plugins")
+	expectEqual(t, "volume of the jar", spinnaker.VolumeMountedAt(d, "/plugins/"+render.PluginJar),
+		spinnaker.PluginContainerName)
+	expectContains(t, string(profilesOf(t, objects, "team-clouddriver")["fairlead/clouddriver.yml"].Content),
 		"plugins-root-path: /plugins\n")
-	service := decode[corev1.Service](t, objects, "Service", sidecarServiceName)
+	service := decode[corev1.Service](t, objects, "Service", detect.SidecarServiceName)
 	if service.Namespace != "delivery" ||
 		!labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(d.Spec.Template.Labels)) {
 		t.Errorf("Service in %s selects %v", service.Namespace, service.Spec.Selector)
 	}
 
-	job := decode[batchv1.Job](t, parseObjects(t, out.read(uninstallFile)), "Job", "fairlead-uninstall")
+	job := decode[batchv1.Job](t, parseObjects(t, out.read(render.UninstallFile)), "Job", "fairlead-uninstall")
 	expectEqual(t, "the Job's password", mountedFile(t, objects,
 		&appsv1.Deployment{Spec: appsv1.DeploymentSpec{Template: job.Spec.Template}},
-		&job.Spec.Template.Spec.Containers[0], passwordFileEnvVar), "password-from-generator")
+		&job.Spec.Template.Spec.Containers[0], detect.PasswordFileEnvVar), "password-from-generator")
 }
 
 func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
@@ -105,54 +110,58 @@ func TestKustomize_PatchesEverySplitClouddriver(t *testing.T) {
 				strings.ReplaceAll(manifest, "name: clouddriver\n", "name: clouddriver"+suffix+"\n"))
 		}
 	}
-	files["all.yml"], files[kustomizationFile] = strings.Join(manifests, "---\n"), "resources: [all.yml]"
-	objects := run(t, Options{BasePath: writeTree(t, base, files)}).build()
+	files["all.yml"], files[render.KustomizationFile] = strings.Join(manifests, "---\n"), "resources: [all.yml]"
+	objects := run(t, detect.Options{BasePath: writeTree(t, base, files)}).build()
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro"} {
 		d, _ := bridgeOf(t, objects, service)
 		expectEqual(t, "containers of "+service, len(d.Spec.Template.Spec.Containers), 2)
-		expectContains(t, string(profilesOf(t, objects, service)["fairlead/clouddriver.yml"].content),
+		expectContains(t, string(profilesOf(t, objects, service)["fairlead/clouddriver.yml"].Content),
 			"Fairlead.Bridge")
 	}
-	expectEqual(t, "selector", decode[corev1.Service](t, objects, "Service", sidecarServiceName).
-		Spec.Selector[nameLabel], "clouddriver-rw")
+	expectEqual(t, "selector", decode[corev1.Service](t, objects, "Service", detect.SidecarServiceName).
+		Spec.Selector[spinnaker.NameLabel], "clouddriver-rw")
 }
 
 func TestKustomize_LeavesNamespaceToKubectlIfTheBaseDoes(t *testing.T) {
 	base := writeTree(t, overlayBase(t, ""), map[string]string{
 		"upstream/kustomization.yml": "resources: [base]\ncomponents: [components/mariadb]\n"})
-	out := run(t, Options{BasePath: filepath.Join(base, kustomizationFile)})
-	expectContains(t, string(profilesOf(t, out.build(), "gate")["fairlead/spinnaker.yml"].content), "256KB")
+	out := run(t, detect.Options{BasePath: filepath.Join(base, render.KustomizationFile)})
+	expectContains(t, string(profilesOf(t, out.build(), "gate")["fairlead/spinnaker.yml"].Content), "256KB")
 	expectContains(t, fmt.Sprint(out.Steps), "kubectl -n spinnaker apply -k")
 }
 
 func TestAgentService_IsALoadBalancerOnlyWithSourceRanges(t *testing.T) {
-	options := Options{BasePath: releasedBase, AgentAddress: "bridges.example.com:443", TLSNames: []string{"192.0.2.1"},
+	options := detect.Options{BasePath: releasedBase, AgentAddress: "bridges.example.com:443",
+		TLSNames:           []string{"192.0.2.1"},
 		ServiceAnnotations: []string{"example.com/internal=true"}}
 	out := run(t, options)
-	expectEqual(t, "type", decode[corev1.Service](t, out.build(), "Service", sidecarServiceName).Spec.Type, "")
+	expectEqual(t, "type", decode[corev1.Service](t, out.build(), "Service", detect.SidecarServiceName).Spec.Type, "")
 	expectContains(t, fmt.Sprint(out.Warnings), "Route bridges.example.com:443 to port 9091")
 
 	options.LoadBalancerSourceRanges = []string{"10.0.0.0/8", "::/0"}
 	out = run(t, options)
 	objects := out.build()
-	service := decode[corev1.Service](t, objects, "Service", sidecarServiceName)
+	service := decode[corev1.Service](t, objects, "Service", detect.SidecarServiceName)
 	expectEqual(t, "Service", fmt.Sprint(service.Spec.Type, service.Spec.LoadBalancerSourceRanges, service.Annotations,
 		service.Spec.Ports[1].Port, service.Spec.Ports[1].TargetPort.IntVal),
 		"LoadBalancer[10.0.0.0/8 ::/0] map[example.com/internal:true] 443 9091")
 	expectContains(t, fmt.Sprint(out.Warnings), "from any address")
 	_, bridge := bridgeOf(t, objects, "clouddriver")
-	expectEqual(t, "advertised address", literalEnvValue(bridge, advertiseAddressEnvVar), "bridges.example.com:443")
-	expectContains(t, literalEnvValue(bridge, agentTLSNamesEnvVar), "bridges.example.com,192.0.2.1,spin-clouddriver-grpc.spinnaker.svc,")
+	expectEqual(t, "advertised address", spinnaker.LiteralEnvValue(bridge, detect.AdvertiseAddressEnvVar),
+		"bridges.example.com:443")
+	expectContains(t, spinnaker.LiteralEnvValue(bridge, detect.AgentTLSNamesEnvVar), "bridges.example.com,192.0.2.1,spin-clouddriver-grpc.spinnaker.svc,")
 }
 
 func TestAgentService_LeavesArmoryItsPortAndName(t *testing.T) {
-	objects := run(t, Options{BasePath: writeTree(t, overlayBase(t, ""), map[string]string{
+	objects := run(t, detect.Options{BasePath: writeTree(t, overlayBase(t, ""), map[string]string{
 		"upstream/base/clouddriver/files/clouddriver.yml": "spinnaker.extensibility.plugins: {Armory.Kubesvc: {enabled: true}}",
 	})}).build()
-	if objects.find("Service", sidecarServiceName) != nil {
+	if objects.find("Service", detect.SidecarServiceName) != nil {
 		t.Error("the output replaces Armory's Service")
 	}
 	_, bridge := bridgeOf(t, objects, "clouddriver")
-	expectEqual(t, "ports", fmt.Sprint(literalEnvValue(bridge, listenAddressEnvVar), " ", bridge.Ports[0].ContainerPort,
-		decode[corev1.Service](t, objects, "Service", armoryCoexistenceServiceName).Spec.Ports[0].TargetPort.IntVal), ":9191 9191 9191")
+	expectEqual(t, "ports", fmt.Sprint(spinnaker.LiteralEnvValue(bridge, detect.ListenAddressEnvVar), " ",
+		bridge.Ports[0].ContainerPort,
+		decode[corev1.Service](t, objects, "Service",
+			detect.ArmoryCoexistenceServiceName).Spec.Ports[0].TargetPort.IntVal), ":9191 9191 9191")
 }

@@ -11,6 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -32,7 +36,7 @@ spec:
 // applyPatches applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
 func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 	t.Helper()
-	patches, _, err := unstructured.NestedStringSlice(objects.find(spinnakerServiceKind, "spinnaker").Object,
+	patches, _, err := unstructured.NestedStringSlice(objects.find(spinnaker.SpinnakerServiceKind, "spinnaker").Object,
 		"spec", "kustomize", "clouddriver", "deployment", "patchesStrategicMerge")
 	must.NoError(t, err)
 	deployment := halyardService(t, "delivery", "clouddriver", "")[:1]
@@ -47,15 +51,18 @@ func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 }
 
 func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
-	objects := run(t, Options{BasePath: spinnakerServiceFile(t)}).build()
+	objects := run(t, detect.Options{BasePath: spinnakerServiceFile(t)}).build()
 	d := applyPatches(t, objects)
-	bridge := findContainer(d, bridgeContainerName)
-	expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordFileEnvVar), "password-from-profile")
-	expectEqual(t, "address", literalEnvValue(bridge, advertiseAddressEnvVar), "spin-clouddriver-grpc.delivery.svc:9091")
+	bridge := spinnaker.FindContainer(d, spinnaker.BridgeContainerName)
+	expectEqual(t, "password", mountedFile(t, objects, d, bridge, detect.PasswordFileEnvVar), "password-from-profile")
+	expectEqual(t, "address", spinnaker.LiteralEnvValue(bridge, detect.AdvertiseAddressEnvVar),
+		"spin-clouddriver-grpc.delivery.svc:9091")
 	expectEqual(t, "IDs", fmt.Sprint(*bridge.SecurityContext.RunAsUser, *d.Spec.Template.Spec.SecurityContext.FSGroup),
 		"2000 4000")
-	expectEqual(t, "volume of the jar", volumeMountedAt(d, "/plugins/"+pluginJar), pluginContainerName)
-	expectContains(t, toYAML(t, objects.find(spinnakerServiceKind, "spinnaker")), "max-http-request-header-size: 1MB",
+	expectEqual(t, "volume of the jar", spinnaker.VolumeMountedAt(d, "/plugins/"+render.PluginJar),
+		spinnaker.PluginContainerName)
+	expectContains(t, toYAML(t, objects.find(spinnaker.SpinnakerServiceKind, "spinnaker")),
+		"max-http-request-header-size: 1MB",
 		"max-http-header-size: 256KB")
 	for _, object := range objects {
 		expectEqual(t, "namespace of "+object.GetName(), object.GetNamespace(), "delivery")
@@ -63,7 +70,7 @@ func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
 }
 
 func TestOperator_SurvivesAPatchThatReplacesTheList(t *testing.T) {
-	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{kustomizationFile: `resources: [service.yml]
+	base := writeTree(t, filepath.Dir(spinnakerServiceFile(t)), map[string]string{render.KustomizationFile: `resources: [service.yml]
 patches:
   - patch: |
       apiVersion: spinnaker.io/v1alpha2
@@ -75,25 +82,26 @@ patches:
             deployment:
               patchesStrategicMerge: ["spec: {template: {spec: {containers: [{name: proxy, image: proxy}]}}}"]
 `})
-	d := applyPatches(t, run(t, Options{BasePath: base}).build())
-	if findContainer(d, "proxy") == nil || findContainer(d, bridgeContainerName) == nil {
+	d := applyPatches(t, run(t, detect.Options{BasePath: base}).build())
+	if spinnaker.FindContainer(d, "proxy") == nil || spinnaker.FindContainer(d, spinnaker.BridgeContainerName) == nil {
 		t.Errorf("want the user's container and the bridge:\n%s", toYAML(t, d))
 	}
 }
 
 func TestOperator_RunsStandaloneBridges(t *testing.T) {
-	objects := run(t, Options{Method: Standalone, BasePath: spinnakerServiceFile(t)}).build()
+	objects := run(t, detect.Options{Method: spinnaker.Standalone, BasePath: spinnakerServiceFile(t)}).build()
 	d := applyPatches(t, objects)
 	expectEqual(t, "containers", len(d.Spec.Template.Spec.Containers), 1)
-	expectEqual(t, "certificate", *mountedSecretKey(d, mainContainer(d), "/etc/fairlead-plugin/tls.crt"),
-		secretKeyRef{secret: pluginCertSecret, key: "tls.crt"})
-	expectEqual(t, "index of the key's volume", volumeIndex(d, keySecretName), -1)
-	expectContains(t, toYAML(t, objects.find(spinnakerServiceKind, "spinnaker")),
+	expectEqual(t, "certificate", *spinnaker.MountedSecretKey(d, spinnaker.MainContainer(d),
+		"/etc/fairlead-plugin/tls.crt"),
+		spinnaker.SecretKeyRef{Secret: render.PluginCertSecret, Key: "tls.crt"})
+	expectEqual(t, "index of the key's volume", spinnaker.VolumeIndex(d, detect.KeySecretName), -1)
+	expectContains(t, toYAML(t, objects.find(spinnaker.SpinnakerServiceKind, "spinnaker")),
 		"bridge: https://fairlead-bridge:9092")
 	bridges, bridge := bridgeOf(t, objects, "fairlead-bridge")
 	expectEqual(t, "namespace", bridges.Namespace, "delivery")
-	expectEqual(t, "Fiat", literalEnvValue(bridge, fiatURLEnvVar), "http://spin-fiat:7003")
-	if objects.find("Service", sidecarServiceName) != nil {
+	expectEqual(t, "Fiat", spinnaker.LiteralEnvValue(bridge, detect.FiatURLEnvVar), "http://spin-fiat:7003")
+	if objects.find("Service", detect.SidecarServiceName) != nil {
 		t.Error("the output has the sidecar's Service")
 	}
 }
@@ -107,23 +115,24 @@ items:
   metadata: {name: spinnaker, namespace: delivery, resourceVersion: "4711"}
   spec: {spinnakerConfig: {profiles: {clouddriver: %q}}}
 `, sqlProfile)})
-	objects := run(t, Options{BasePath: filepath.Join(base, "service.yml")}).build()
-	service := objects.find(spinnakerServiceKind, "spinnaker")
+	objects := run(t, detect.Options{BasePath: filepath.Join(base, "service.yml")}).build()
+	service := objects.find(spinnaker.SpinnakerServiceKind, "spinnaker")
 	expectContains(t, toYAML(t, service), "cd_migrate", "Fairlead.Bridge")
 	expectEqual(t, "resourceVersion", service.GetResourceVersion(), "")
-	bridge := findContainer(applyPatches(t, objects), bridgeContainerName)
-	expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "cd_migrate@tcp(db.internal:3307)/cd")
+	bridge := spinnaker.FindContainer(applyPatches(t, objects), spinnaker.BridgeContainerName)
+	expectEqual(t, "DSN", spinnaker.LiteralEnvValue(bridge, detect.DSNEnvVar), "cd_migrate@tcp(db.internal:3307)/cd")
 }
 
 // A bridge rejects tls=preferred together with a CA file.
 func TestOperator_VerifiesTheDatabaseIfACAIsGiven(t *testing.T) {
-	objects := run(t, Options{BasePath: spinnakerServiceFile(t), DatabaseDSN: "jdbc:mysql://writer/cd",
+	objects := run(t, detect.Options{BasePath: spinnakerServiceFile(t), DatabaseDSN: "jdbc:mysql://writer/cd",
 		DatabaseCASecret: "rds/ca.pem"}).build()
-	bridge := findContainer(applyPatches(t, objects), bridgeContainerName)
-	expectEqual(t, "DSN", literalEnvValue(bridge, dsnEnvVar), "cd_migrate@tcp(writer:3306)/cd?tls=true")
+	bridge := spinnaker.FindContainer(applyPatches(t, objects), spinnaker.BridgeContainerName)
+	expectEqual(t, "DSN", spinnaker.LiteralEnvValue(bridge, detect.DSNEnvVar),
+		"cd_migrate@tcp(writer:3306)/cd?tls=true")
 }
 
 func TestParseUserYAML_NamesANoBreakSpace(t *testing.T) {
-	_, err := parseUserYAML("service.yml", []byte("a: b\nkind:\u00A0SpinnakerService\nc: d\n"))
+	_, err := yamledit.ParseUserFile("service.yml", []byte("a: b\nkind:\u00A0SpinnakerService\nc: d\n"))
 	expectContains(t, fmt.Sprint(err), "service.yml:2: the line contains a no-break space")
 }

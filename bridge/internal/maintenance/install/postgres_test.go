@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
@@ -25,7 +26,7 @@ func TestPostgres_ListsStatementsForTheAdministrator(t *testing.T) {
 			store.MoveTablesSQL("own", "spin") + ";" + grant},
 	} {
 		t.Run(name, func(t *testing.T) {
-			options := Options{BasePath: base, CacheMode: c.mode, DatabaseDSN: c.dsn,
+			options := detect.Options{BasePath: base, CacheMode: c.mode, DatabaseDSN: c.dsn,
 				DatabasePasswordFile: passwordFile(t)}
 			if c.installedMode != "" {
 				installed := options

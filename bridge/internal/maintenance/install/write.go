@@ -7,43 +7,20 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/detect"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/render"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
 )
 
 // stagingPrefix starts the name of the directory that holds the output until it is complete.
 const stagingPrefix = ".fairlead-install-"
 
-func checkOutputDir(directory string) error {
-	if isFile(directory) {
-		return invalidOptionf("--output-dir: %s is a file; specify a new or empty directory", directory)
-	}
-	existing, err := os.ReadDir(directory)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return invalidOptionf("--output-dir: %v; specify a new or empty directory", err)
-	}
-	if len(existing) > 0 {
-		return invalidOptionf("--output-dir: %s is not empty; specify a new or empty directory, also for an upgrade", directory)
-	}
-	return nil
-}
-
-// resolvePath returns an absolute path without symbolic links. The end of the path does not have to exist.
-func resolvePath(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	resolved, err := filepath.EvalSymlinks(path)
-	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
-		return resolved, err
-	}
-	parent, err := resolvePath(filepath.Dir(path))
-	return filepath.Join(parent, filepath.Base(path)), err
-}
-
-// writeFiles writes the files to a staging directory, calls verify on it, and then moves the files to directory. The staging
-// directory has the same parent as directory, so relative paths to the base work from both.
-func writeFiles(files fileSet, directory string, verify func(staged string) error) (err error) {
-	if directory, err = resolvePath(directory); err != nil {
+// writeFiles writes the files to a staging directory, calls verify on it, and then moves the files to directory. The
+// staging directory has the same parent as directory, so relative paths to the base work from both.
+func writeFiles(files render.FileSet, directory string, verify func(staged string) error) (err error) {
+	if directory, err = detect.ResolvePath(directory); err != nil {
 		return err
 	}
 	var missing []string
@@ -66,7 +43,7 @@ func writeFiles(files fileSet, directory string, verify func(staged string) erro
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(staged)) }()
 	// In sorted order, .gitignore precedes the secrets, so Git ignores them even if the process is killed.
-	for _, name := range files.names() {
+	for _, name := range files.Names() {
 		if err := writeFile(files[name], filepath.Join(staged, filepath.FromSlash(name))); err != nil {
 			return writeError(directory, err)
 		}
@@ -82,8 +59,8 @@ func writeFiles(files fileSet, directory string, verify func(staged string) erro
 
 // warnAboutStagingDirs warns about the staging directories of killed runs. It does not delete them, because a
 // concurrent run may own one.
-func warnAboutStagingDirs(outputDir string, result *Result) {
-	directory, err := resolvePath(outputDir)
+func warnAboutStagingDirs(outputDir string, result *report.Report) {
+	directory, err := detect.ResolvePath(outputDir)
 	if err != nil {
 		return
 	}
@@ -91,7 +68,7 @@ func warnAboutStagingDirs(outputDir string, result *Result) {
 	entries, _ := os.ReadDir(parent) // The output is complete, so an unreadable parent is not an error.
 	for _, entry := range entries {
 		if entry.IsDir() && strings.HasPrefix(entry.Name(), stagingPrefix) {
-			result.warn("An interrupted run left %s, which can contain the encryption key and the database password. "+
+			result.Warn("An interrupted run left %s, which can contain the encryption key and the database password. "+
 				"Delete it.", filepath.Join(parent, entry.Name()))
 		}
 	}
@@ -101,8 +78,8 @@ func writeError(directory string, err error) error {
 	return fmt.Errorf("cannot write %s: %w; specify an --output-dir whose parent directory is writable", directory, err)
 }
 
-func writeFile(f *outputFile, path string) error {
-	content, err := f.content()
+func writeFile(f *render.File, path string) error {
+	content, err := f.Content()
 	if err != nil {
 		return err
 	}
@@ -110,7 +87,7 @@ func writeFile(f *outputFile, path string) error {
 		return err
 	}
 	mode := fs.FileMode(0o644)
-	if f.isSensitive {
+	if f.IsSensitive {
 		mode = 0o600
 	}
 	return os.WriteFile(path, content, mode)
@@ -125,7 +102,7 @@ func moveIntoPlace(staged, directory string) error {
 		}
 		return os.Rename(staged, directory)
 	}
-	if err := checkOutputDir(directory); err != nil {
+	if err := detect.CheckOutputDir(directory); err != nil {
 		return err
 	}
 	found, err := os.ReadDir(staged)
@@ -145,16 +122,17 @@ func moveIntoPlace(staged, directory string) error {
 
 // verifyOutput builds the staged files with kustomize. If Fairlead's component does not fit the base, the user gets the
 // error now instead of from a later "kubectl apply".
-func verifyOutput(p plan, staged string) error {
-	if !isFile(filepath.Join(staged, kustomizationFile)) {
+func verifyOutput(p detect.Plan, staged string) error {
+	if !spinnaker.IsFile(filepath.Join(staged, render.KustomizationFile)) {
 		return nil
 	}
-	manifests, err := kustomizeBuild(staged)
+	manifests, err := spinnaker.KustomizeBuild(staged)
 	if err != nil {
 		return fmt.Errorf("cannot add Fairlead to --base %s: %s; fix the base, or omit --base and include the component "+
 			"yourself", p.BasePath, strings.ReplaceAll(err.Error(), staged, p.OutputDir))
 	}
-	if p.installMethod != Halyard && !strings.Contains(string(manifests), "name: "+pluginContainerName) {
+	if p.InstallMethod != spinnaker.Halyard &&
+		!strings.Contains(string(manifests), "name: "+spinnaker.PluginContainerName) {
 		return fmt.Errorf("cannot add Fairlead to --base %s: no patch matched Clouddriver; omit --base and include the "+
 			"component yourself", p.BasePath)
 	}

@@ -1,0 +1,129 @@
+package detect
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/internal/textfile"
+	"github.com/fairlead/fairlead/internal/yamltree"
+)
+
+const (
+	HealthFailAfterEnvVar = "FAIRLEAD_HEALTH_FAIL_AFTER"
+	// defaultHealthFailAfter is the value of health.failAfter in a first install.
+	defaultHealthFailAfter = "5m"
+)
+
+// BridgeSettings holds the bridge's configuration file, and the settings that need only one variable.
+type BridgeSettings struct {
+	// Config is the content of the configuration file to install. It is nil if the default configuration is installed.
+	Config              []byte
+	FiatURL, PullSecret string
+	// HealthFailAfter is the value of HealthFailAfterEnvVar. It is empty if the output does not set the variable.
+	HealthFailAfter string
+}
+
+func (b *BridgeSettings) resolveFiatURL(s *sources) error {
+	fiat := spinnaker.SpringProperty{Text: s.FiatURL, Origin: "--fiat-url"}
+	if fiat.Text == "" {
+		fiat = spinnaker.SpringProperty{Text: s.PreviousBridge.envValue(FiatURLEnvVar), Origin: PreviousBridgeSource}
+	}
+	if fiat.Text == "" && s.clouddriverConfig != nil {
+		if fiat = s.clouddriverConfig.Get("services.fiat.baseUrl"); s.clouddriverConfig.Err != nil {
+			return fmt.Errorf("%w; pass --fiat-url", s.clouddriverConfig.Err)
+		}
+	}
+	if b.FiatURL = fiat.Text; b.FiatURL != "" {
+		s.RecordSetting("Fiat", b.FiatURL, fiat.Origin)
+	} else {
+		if b.FiatURL = "http://spin-fiat:7003"; s.InstallMethod == spinnaker.Kustomize {
+			b.FiatURL = "http://fiat:7003"
+		}
+		s.RecordDefault("Fiat", b.FiatURL, "--fiat-url")
+	}
+	return nil
+}
+
+func (b *BridgeSettings) resolvePullSecret(s *sources) {
+	if b.PullSecret = s.ImagePullSecret; b.PullSecret != "" {
+		s.RecordSetting("Image pull secret", b.PullSecret, "--image-pull-secret")
+	} else if b.PullSecret = s.PreviousBridge.envValue(PullSecretEnvVar); b.PullSecret != "" {
+		s.RecordSetting("Image pull secret", b.PullSecret, PreviousBridgeSource)
+	}
+}
+
+func (b *BridgeSettings) readConfig(s *sources) (err error) {
+	const setting = "Bridge configuration"
+	if s.BridgeConfigFile != "" {
+		if b.Config, err = os.ReadFile(s.BridgeConfigFile); err == nil {
+			_, err = yamledit.ParseUserFile(s.BridgeConfigFile, b.Config)
+		}
+		if err != nil {
+			return report.InvalidOptionf("--bridge-config: %v; specify a %s file", err, BridgeConfigFile)
+		}
+		s.RecordSetting(setting, s.BridgeConfigFile, "--bridge-config")
+		return nil
+	}
+	data, err := s.readSecretOrConfigMap(spinnaker.ObjectRef{Kind: spinnaker.ConfigMapKind,
+		Name: spinnaker.BridgeConfigMap})
+	if b.Config = data[BridgeConfigFile]; b.Config != nil {
+		s.RecordSetting(setting, "copied unchanged", "ConfigMap "+spinnaker.BridgeConfigMap)
+	} else if s.cluster == nil {
+		s.RecordDefault(setting, "default, replacing any installed one", "--bridge-config")
+	}
+	return err
+}
+
+// resolveHealthFailAfter turns fail-after on for a first install. An upgrade keeps the installed value or its absence,
+// so that it does not change the results of pipelines. The variable is omitted if the bridge configuration has the
+// setting, because the variable would override it.
+func (b *BridgeSettings) resolveHealthFailAfter(s *sources, keyExists bool) {
+	const setting = "Fail after"
+	configured := configuredValue(b.Config, "health", "failAfter")
+	installed, source, isUpgrade := s.installedVariable(HealthFailAfterEnvVar)
+	switch {
+	case s.HealthFailAfter != "":
+		b.HealthFailAfter = s.HealthFailAfter
+		s.RecordSetting(setting, b.HealthFailAfter, "--fail-after")
+		if configured != "" {
+			s.Warn("--fail-after overrides health.failAfter in the bridge configuration. Remove one of them.")
+		}
+	case configured != "" && (s.BridgeConfigFile != "" || installed == ""):
+		s.RecordSetting(setting, configured, "health.failAfter in the bridge configuration")
+	case isUpgrade:
+		b.HealthFailAfter = installed
+		s.RecordSetting(setting, cmp.Or(installed, "off"), source)
+	case s.cluster == nil && keyExists:
+		// Offline, an existing key is the only sign of an upgrade.
+		s.RecordDefault(setting, "off", "--fail-after")
+	default:
+		b.HealthFailAfter = defaultHealthFailAfter
+		s.RecordSetting(setting, b.HealthFailAfter, "the default of a first install")
+	}
+}
+
+// configuredValue returns a setting of a bridge configuration, or "" if it is not set.
+func configuredValue(bridgeConfig []byte, section, key string) string {
+	root, err := textfile.ParseYAMLDocument(BridgeConfigFile, bridgeConfig)
+	if err != nil {
+		return ""
+	}
+	for _, path := range [][]string{{section, key}, {section + "." + key}} {
+		if entry := yamltree.Lookup(root, path...); entry != nil && !yamltree.IsNull(entry.Value) {
+			return strings.TrimSpace(entry.Value.Value)
+		}
+	}
+	return ""
+}
+
+// IsReplacedByConfig reports whether the user has moved a variable of the installed bridge to the bridge
+// configuration.
+func (b BridgeSettings) IsReplacedByConfig(variable string) bool {
+	return variable == HealthFailAfterEnvVar && configuredValue(b.Config, "health", "failAfter") != "" ||
+		variable == CacheModeEnvVar && configuredValue(b.Config, "cache", "mode") != ""
+}

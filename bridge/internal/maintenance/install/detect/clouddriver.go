@@ -1,0 +1,73 @@
+package detect
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+)
+
+// ClouddriverSettings describes the Clouddriver services that load the plugin.
+type ClouddriverSettings struct {
+	Services []string
+	// PluginsDirectory is Clouddriver's plugins-root-path after the install.
+	PluginsDirectory string
+	// CustomPluginsPath is the plugin directory that the user has configured, which Fairlead shares with other plugins.
+	// It is empty if the user has configured none.
+	CustomPluginsPath string
+	HasOtherPlugins   bool
+}
+
+func (c *ClouddriverSettings) resolveServices(s *sources) error {
+	source := s.configSource
+	switch {
+	case s.Base.Halyard != nil:
+		c.Services, source = s.Base.Halyard.ClouddriverServices(), "--base"
+	case s.Spinnaker != nil:
+		for _, d := range s.Spinnaker.Clouddrivers {
+			c.Services = append(c.Services, spinnaker.ServiceName(d))
+		}
+	case s.SplitClouddriver == nil:
+		c.Services = []string{"clouddriver"}
+		// The operator's component works whether or not Clouddriver is split.
+		if s.InstallMethod != spinnaker.Operator {
+			s.RecordDefault("Clouddriver", "not split", "--split-clouddriver")
+		}
+		return nil
+	case *s.SplitClouddriver:
+		c.Services, source = spinnaker.SplitClouddriverServices(), "--split-clouddriver"
+	default:
+		c.Services, source = []string{"clouddriver"}, "--split-clouddriver"
+	}
+	isSplit := len(c.Services) > 1 || c.Services[0] != "clouddriver"
+	if s.SplitClouddriver != nil && *s.SplitClouddriver != isSplit {
+		return report.InvalidOptionf("--split-clouddriver=%t does not match %s, which has the services %s; omit the flag", *s.SplitClouddriver,
+			source, strings.Join(c.Services, ", "))
+	}
+	s.RecordSetting("Clouddriver", strings.Join(c.Services, ", "), source)
+	return nil
+}
+
+func (c *ClouddriverSettings) resolvePlugins(s *sources) error {
+	plugins := spinnaker.SpringProperty{Text: s.PluginsRootPath, Origin: "--plugins-root-path"}
+	if plugins.Text == "" && s.clouddriverConfig != nil {
+		if plugins = s.clouddriverConfig.Get("spinnaker.extensibility.plugins-root-path"); s.clouddriverConfig.Err != nil {
+			return fmt.Errorf("%w; pass --plugins-root-path", s.clouddriverConfig.Err)
+		}
+	}
+	if c.PluginsDirectory = halyardPluginsPath; s.InstallMethod == spinnaker.Kustomize {
+		c.PluginsDirectory = kustomizePluginsPath
+	}
+	if plugins.Text != "" {
+		// Clouddriver's images have no working directory, so a relative path starts at the root.
+		c.CustomPluginsPath = path.Join("/", plugins.Text)
+		c.PluginsDirectory = c.CustomPluginsPath
+		s.RecordSetting("Plugin directory", c.CustomPluginsPath, plugins.Origin)
+	} else if s.clouddriverConfig == nil {
+		s.RecordDefault("Plugin directory", c.PluginsDirectory, "--plugins-root-path")
+	}
+	c.HasOtherPlugins = s.clouddriverConfig.EnablesOtherPlugins()
+	return nil
+}

@@ -1,0 +1,231 @@
+package detect
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+)
+
+const (
+	dsnFormat         = "USER@tcp(HOST:3306)/DATABASE"
+	PostgresDSNFormat = "postgres://USER@HOST:5432/DATABASE"
+	PasswordFlagsHint = "pass --database-password-file FILE or --database-password-secret SECRET/KEY"
+
+	// DatabaseSecretName is the name of the generated Secret that holds the database password and CA. It is not
+	// generated if both values come from existing Secrets. The encryption key has a separate Secret, so that a password
+	// change never modifies the key.
+	DatabaseSecretName = "fairlead-database"
+	passwordSecretKey  = "password"
+	caCertSecretKey    = "ca.crt"
+)
+
+// DatabaseSettings describe how bridges connect to their database, which is Clouddriver's in SQL mode.
+type DatabaseSettings struct {
+	DSN, TableNamespace string
+	// trustStoreOption is the JDBC option with the CAs that bridges need, if the user has not provided them.
+	trustStoreOption string
+	// PasswordRef and CACertRef refer to the database password and the CA certificate. Each is nil if the connection
+	// does not use that value.
+	PasswordRef, CACertRef *spinnaker.SecretKeyRef
+	// GeneratedSecretData is the content of the generated database Secret.
+	GeneratedSecretData map[string][]byte
+}
+
+// addToGeneratedSecret adds a value to the generated database Secret and returns a reference to the value.
+func (d *DatabaseSettings) addToGeneratedSecret(key string, value []byte) *spinnaker.SecretKeyRef {
+	d.GeneratedSecretData[key] = value
+	return &spinnaker.SecretKeyRef{Secret: DatabaseSecretName, Key: key}
+}
+
+// databaseResolver selects and checks the database connection.
+type databaseResolver struct {
+	*sources
+	cache     CacheSettings
+	keyExists bool
+	database  *DatabaseSettings
+}
+
+func (d *DatabaseSettings) resolve(s *sources, cache CacheSettings, keyExists bool) error {
+	r := &databaseResolver{sources: s, cache: cache, keyExists: keyExists, database: d}
+	d.GeneratedSecretData = map[string][]byte{}
+	for _, step := range []func() error{r.resolveDSN, r.resolvePassword, r.resolveCA} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if r.clouddriverConfig != nil {
+		if namespace := r.clouddriverConfig.Get("sql.table-namespace"); namespace.Text != "" {
+			d.TableNamespace = namespace.Text
+			r.RecordSetting("Table namespace", namespace.Text, namespace.Origin)
+		}
+	}
+	return r.checkDatabase()
+}
+
+// isEncrypted reports whether a value refers to one of Spinnaker's secret engines, such as S3 or Vault.
+func isEncrypted(value string) bool {
+	return strings.HasPrefix(value, "encrypted:") || strings.HasPrefix(value, "encryptedFile:") ||
+		strings.HasPrefix(value, "{cipher}")
+}
+
+func (r *databaseResolver) resolvePassword() (err error) {
+	const setting = "Database password"
+	d := r.database
+	switch {
+	case r.DatabasePasswordFile != "":
+		password, err := readPasswordFile(r.DatabasePasswordFile)
+		d.PasswordRef = d.addToGeneratedSecret(passwordSecretKey, password)
+		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, "--database-password-file")
+		return err
+	case r.DatabasePasswordSecret != "":
+		ref, _ := parseSecretKey(r.DatabasePasswordSecret)
+		d.PasswordRef, err = r.referenceExistingSecret(setting, ref, "--database-password-secret")
+	case r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar) != nil &&
+		DSNUser(r.installedDSN()) == DSNUser(d.DSN):
+		ref := *r.PreviousBridge.secretKeyForFileVariable(PasswordFileEnvVar)
+		// An earlier run copied the password to the generated Secret, and the copy may be stale. Prefer the password in
+		// Clouddriver's configuration if it can be read.
+		if ref.Secret == DatabaseSecretName {
+			if current, err := r.clouddriverPassword(); err == nil && (current.Text != "" || current.Secret != nil) {
+				return r.setDatabasePassword(setting, current)
+			}
+		}
+		d.PasswordRef, err = r.referenceExistingSecret(setting, ref, PreviousBridgeSource)
+	case r.clouddriverConfig != nil:
+		password, err := r.clouddriverPassword()
+		if err != nil {
+			return err
+		}
+		return r.setDatabasePassword(setting, password)
+	default:
+		d.PasswordRef = &spinnaker.SecretKeyRef{Secret: DatabaseSecretName, Key: passwordSecretKey}
+		if r.DatabaseCAFile != "" {
+			return report.InvalidOptionf("--database-ca-file: the password must be known too, because both go into Secret %s; %s",
+				DatabaseSecretName, PasswordFlagsHint)
+		}
+		r.RecordDefault(setting, d.PasswordRef.String(), "--database-password-file")
+		r.AddStep("Store the database password, unless the Secret exists",
+			fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", r.KubectlCommand(true),
+				DatabaseSecretName, passwordSecretKey))
+	}
+	return err
+}
+
+// DSNUser returns the user of a DSN, or "" if the DSN is invalid.
+func DSNUser(text string) string {
+	if connection, err := dsn.Parse(text, dsn.Settings{}); err == nil {
+		return connection.User
+	}
+	return ""
+}
+
+// clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
+func (r *databaseResolver) clouddriverPassword() (spinnaker.SpringProperty, error) {
+	if !r.mayUseClouddriverPassword() {
+		return spinnaker.SpringProperty{}, report.InvalidOptionf("cannot detect the password for the bridges' database, because it is not "+
+			"Clouddriver's database; %s", PasswordFlagsHint)
+	}
+	user := DSNUser(r.database.DSN)
+	for _, account := range []string{r.clouddriverConfig.DatabaseUserPrefix(),
+		r.clouddriverConfig.DefaultPoolPrefix(), "sql.migration"} {
+		// Ignore unresolvable placeholders in the URL, which is not needed if the user passed --database-dsn.
+		c := r.clouddriverConfig.IgnoringErrors()
+		configuredUser, urlPassword := c.Get(account+".user").Text, ""
+		if url, err := dsn.Parse(c.Get(account+".jdbcUrl").Text, dsn.Settings{User: configuredUser}); err == nil {
+			configuredUser, urlPassword = url.User, url.Password
+		}
+		if configuredUser != user {
+			continue
+		}
+		c = r.clouddriverConfig.IgnoringErrors()
+		password := c.GetWithoutReadingSecret(account + ".password")
+		switch {
+		case c.Err != nil:
+			return spinnaker.SpringProperty{}, fmt.Errorf("%w; %s", c.Err, PasswordFlagsHint)
+		case isEncrypted(password.Text):
+			return spinnaker.SpringProperty{}, report.InvalidOptionf("cannot read the database password: %s.password in %s is in one of Spinnaker's "+
+				"secret engines; %s", account, password.Origin, PasswordFlagsHint)
+		case password.Text == "" && password.Secret == nil:
+			return spinnaker.SpringProperty{Text: urlPassword, Origin: account + ".jdbcUrl"}, nil
+		}
+		return password, nil
+	}
+	return spinnaker.SpringProperty{}, report.InvalidOptionf("cannot detect the password of database user %q, because Clouddriver does not connect "+
+		"as that user; %s", user, PasswordFlagsHint)
+}
+
+// setDatabasePassword sets the database password. If the password is in a Secret, the generated manifests refer to that
+// Secret. A literal password is copied to the generated database Secret.
+func (r *databaseResolver) setDatabasePassword(setting string, password spinnaker.SpringProperty) (err error) {
+	switch {
+	case password.Secret != nil:
+		r.database.PasswordRef, err = r.referenceExistingSecret(setting, *password.Secret, password.Origin)
+	case password.Text == "":
+		r.RecordSetting(setting, "none", "Clouddriver's configuration")
+		r.Warn("Clouddriver's configuration has no database password. If the database requires one, %s.", PasswordFlagsHint)
+	default:
+		r.database.PasswordRef = r.database.addToGeneratedSecret(passwordSecretKey, []byte(password.Text))
+		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, password.Origin)
+	}
+	return err
+}
+
+func (r *databaseResolver) resolveCA() (err error) {
+	const setting = "Database CA"
+	d := r.database
+	switch {
+	case r.DatabaseCAFile != "":
+		if d.PasswordRef != nil && d.PasswordRef.Secret == DatabaseSecretName &&
+			d.GeneratedSecretData[d.PasswordRef.Key] == nil {
+			return report.InvalidOptionf("--database-ca-file: would overwrite Secret %s, which holds the password; use "+
+				"--database-password-file or --database-ca-secret", DatabaseSecretName)
+		}
+		bundle, err := readCAFile(r.DatabaseCAFile)
+		d.CACertRef = d.addToGeneratedSecret(caCertSecretKey, bundle)
+		r.RecordSetting(setting, "copied to Secret "+DatabaseSecretName, "--database-ca-file")
+		return err
+	case r.DatabaseCASecret != "":
+		ref, _ := parseSecretKey(r.DatabaseCASecret)
+		d.CACertRef, err = r.referenceExistingSecret(setting, ref, "--database-ca-secret")
+	case r.PreviousBridge.secretKeyForFileVariable(CAFileEnvVar) != nil:
+		d.CACertRef, err = r.referenceExistingSecret(setting, *r.PreviousBridge.secretKeyForFileVariable(CAFileEnvVar),
+			PreviousBridgeSource)
+	case d.trustStoreOption != "":
+		r.Warn("Clouddriver verifies the database's certificate with the CAs in %s, but bridges would use public CAs. "+
+			"Pass --database-ca-file with those CAs in PEM format.", d.trustStoreOption)
+	case strings.Contains(d.DSN, "tls=true"), strings.Contains(d.DSN, "sslmode=verify-full"):
+		r.Warn("Bridges verify the database's certificate against public CAs. For a private CA, such as that of " +
+			"Amazon RDS, pass --database-ca-file.")
+	}
+	return err
+}
+
+// referenceExistingSecret records that a setting comes from an existing Secret, and returns the reference. Except in
+// offline mode, it checks that the Secret contains the key.
+func (r *databaseResolver) referenceExistingSecret(setting string, ref spinnaker.SecretKeyRef,
+	source string) (*spinnaker.SecretKeyRef, error) {
+	if ref.Secret == KeySecretName && !r.keyExists {
+		return nil, report.InvalidOptionf("%s: Secret %s would contain only the new encryption key; use another Secret, or pass "+
+			"--existing-key if you created it", source, KeySecretName)
+	}
+	data, err := r.readSecretOrConfigMap(spinnaker.ObjectRef{Kind: spinnaker.SecretKind, Name: ref.Secret})
+	value, ok := data[ref.Key]
+	switch {
+	case report.HasReason(err, report.Denied) && strings.HasPrefix(source, "--"):
+		r.Warn("Could not check %s, because this context cannot read it.", ref)
+	case err != nil:
+		return nil, err
+	case !ok && r.cluster != nil:
+		return nil, report.Errorf(report.NotFound, "%s (from %s) was not found in namespace %q; create it, or specify a file or "+
+			"another Secret with the --database flags", ref, source, r.Namespace)
+	case ok && ref.Secret == DatabaseSecretName:
+		// An earlier run generated this Secret. Generate it again, because "kubectl apply --prune" would otherwise
+		// delete it.
+		r.database.addToGeneratedSecret(ref.Key, value)
+	}
+	r.RecordSetting(setting, ref.String(), source)
+	return &ref, nil
+}

@@ -1,0 +1,132 @@
+// Package detect builds the Plan of an install from the options, the base and the cluster, and modifies none of them.
+//
+// A failed request to the cluster is an error and never causes a fallback to a default. The report lists every default
+// that was used.
+package detect
+
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/report"
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/spinnaker"
+	"github.com/fairlead/fairlead/internal/shell"
+)
+
+const (
+	BridgeConfigFile = "fairlead-bridge.yml"
+
+	halyardPluginsPath   = "/opt/clouddriver/plugins"
+	kustomizePluginsPath = "/opt/clouddriver/lib/plugins"
+
+	// DefaultClouddriverUID is the user ID that Clouddriver's images run as.
+	DefaultClouddriverUID = 10111
+)
+
+// Plan is the result of detection, from which the output files are generated. It holds only data, and must not be
+// modified.
+type Plan struct {
+	Target
+	// Registry, OutputDir and BasePath are the values of the flags.
+	Registry, OutputDir, BasePath string
+	IsOffline                     bool
+
+	Clouddriver   ClouddriverSettings
+	Bridge        BridgeSettings
+	Security      SecurityContext
+	EncryptionKey EncryptionKey
+	Cache         CacheSettings
+	Database      DatabaseSettings
+	AgentAccess   AgentAccess
+}
+
+// Target is the Spinnaker to which Fairlead is added.
+type Target struct {
+	selection discovery.ClusterSelection
+	Namespace string
+	Base      spinnaker.Base
+	// RelativeBasePath leads from the output directory to the base. It is set only if the base is a kustomization.
+	RelativeBasePath string
+	// InstallMethod is the tool that installed Spinnaker. It is never Standalone, which has its own field.
+	InstallMethod spinnaker.Method
+	Standalone    bool
+	// Spinnaker holds Spinnaker's Deployments. They come from the base if it has any, and otherwise from the cluster.
+	// The field is nil if neither has Deployments.
+	Spinnaker *spinnaker.Installation
+	// PreviousBridge is the bridge that is already installed. It is nil on a first install and in offline mode.
+	PreviousBridge *PreviousBridge
+}
+
+// Run detects the settings for valid options. It adds their sources, warnings and prerequisites to result.
+func Run(ctx context.Context, options Options, result *report.Report) (Plan, error) {
+	base, err := spinnaker.LoadBase(options.BasePath)
+	if err != nil {
+		return Plan{}, err
+	}
+	s := &sources{Options: options, Target: Target{selection: options.ClusterSelection, Base: base}, Report: result}
+	p := Plan{Registry: s.Registry, OutputDir: s.OutputDir, BasePath: s.BasePath, IsOffline: s.Cluster == nil}
+	for _, step := range []func() error{
+		s.checkBase,
+		func() error { return s.resolveNamespace(ctx) },
+		s.resolveMethod,
+		func() error { return s.readConfig(ctx) },
+		func() error { return p.Clouddriver.resolveServices(s) },
+		func() error { return p.EncryptionKey.resolve(ctx, s) },
+		func() error { return p.Bridge.readConfig(s) },
+		func() error { return p.Cache.resolve(s, p.Bridge.Config) },
+		func() error { return p.Database.resolve(s, p.Cache, p.EncryptionKey.AlreadyExists) },
+		func() error { return p.Security.resolve(ctx, s, p.Clouddriver.Services[0]) },
+		func() error { return p.Bridge.resolveFiatURL(s) },
+		func() error { return p.Clouddriver.resolvePlugins(s) },
+		func() error {
+			p.Bridge.resolvePullSecret(s)
+			p.Bridge.resolveHealthFailAfter(s, p.EncryptionKey.AlreadyExists)
+			return p.AgentAccess.resolve(ctx, s, p.Bridge.Config)
+		},
+		s.checkSpringConfigImport,
+	} {
+		if err := step(); err != nil {
+			return Plan{}, err
+		}
+		if s.clouddriverConfig != nil && s.clouddriverConfig.Err != nil {
+			return Plan{}, s.clouddriverConfig.Err
+		}
+	}
+	p.Target = s.Target
+	return p, nil
+}
+
+// OmitsNamespace reports whether the resources in the base have no namespace, so that kubectl supplies it. The
+// generated resources must then also omit the namespace, because kustomize resolves references only within one
+// namespace.
+func (t Target) OmitsNamespace() bool {
+	return t.Base.Path != "" && t.InstallMethod != spinnaker.Halyard && t.Base.Namespace == ""
+}
+
+// clusterFlags returns the flags that select the same cluster as this run, each with a leading space.
+func (t Target) clusterFlags(prefix string) (flags string) {
+	if t.selection.KubeconfigPath != "" {
+		flags += " --" + prefix + "kubeconfig " + shell.Quote(t.selection.KubeconfigPath)
+	}
+	if t.selection.Context != "" {
+		flags += " --" + prefix + "context " + shell.Quote(t.selection.Context)
+	}
+	return flags
+}
+
+// KubectlCommand returns the "kubectl" command with the flags that select the cluster, and optionally the namespace.
+func (t Target) KubectlCommand(namespaced bool) string {
+	if namespaced {
+		return "kubectl" + t.clusterFlags("") + " -n " + t.Namespace
+	}
+	return "kubectl" + t.clusterFlags("")
+}
+
+// CLIPrefix returns the "fairlead" command with the flags that select the new bridges. It uses the --bridge- form of
+// the flags, because "agent join" has its own --namespace flag.
+func (t Target) CLIPrefix() string {
+	if t.Namespace != discovery.DefaultNamespace {
+		return "fairlead" + t.clusterFlags("bridge-") + " --bridge-namespace " + t.Namespace
+	}
+	return "fairlead" + t.clusterFlags("bridge-")
+}

@@ -1,0 +1,121 @@
+package spinnaker
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fairlead/fairlead/bridge/internal/maintenance/install/yamledit"
+	"github.com/fairlead/fairlead/bridge/internal/profile"
+)
+
+// HalyardConfig is a Halyard configuration, read from Halyard's directory or from a SpinnakerService.
+type HalyardConfig struct {
+	// Document is the whole config file, and deployment is the current entry of its deploymentConfigurations.
+	Document, deployment *yaml.Node
+	// DeploymentName is the name of the Halyard deployment. The directory with the deployment's files has the same
+	// name.
+	DeploymentName string
+	// Profiles are the user's profiles, by file name.
+	Profiles map[string]ProfileFile
+	// ServiceSettings holds the files in the service-settings directory, by service name.
+	ServiceSettings map[string]*yaml.Node
+}
+
+func (h *HalyardConfig) DeploymentEnvironment() *yaml.Node {
+	return yamledit.Get(h.deployment, "deploymentEnvironment")
+}
+
+func (h *HalyardConfig) isClouddriverSplit() bool {
+	return yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver", "enabled") == "true"
+}
+
+// HasPlugin reports whether the configuration already has Fairlead's init container.
+func (h *HalyardConfig) HasPlugin() bool {
+	for _, containers := range yamledit.Entries(yamledit.Get(h.DeploymentEnvironment(), "initContainers")) {
+		if yamledit.FindItem(containers, PluginContainerName) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// ClouddriverServices returns the names of the Clouddriver services that Halyard deploys.
+func (h *HalyardConfig) ClouddriverServices() []string {
+	if !h.isClouddriverSplit() {
+		return []string{"clouddriver"}
+	}
+	if yamledit.GetString(h.DeploymentEnvironment(), "haServices", "clouddriver",
+		"disableClouddriverRoDeck") == "true" {
+		return SplitClouddriverServices()[:3]
+	}
+	return SplitClouddriverServices()
+}
+
+// SpringConfig returns the Spring configuration of the Clouddriver service that agents connect to. It includes only the
+// user's profiles, not the profiles that Halyard generates.
+func (h *HalyardConfig) SpringConfig(read SecretOrConfigMapReader) (*SpringConfig, error) {
+	env := map[string]SpringProperty{}
+	if h.isClouddriverSplit() {
+		env["SPRING_PROFILES_ACTIVE"] = SpringProperty{Text: "rw,local,rw-local"}
+	}
+	for name, value := range yamledit.Entries(yamledit.Get(yamledit.Root(h.ServiceSettings[h.ClouddriverServices()[0]]),
+		"env")) {
+		env[name] = SpringProperty{Text: value.Value, Origin: "variable " + name}
+	}
+	return newSpringConfig(h.Profiles, env, read)
+}
+
+func readHalyardDirectory(directory string) (*HalyardConfig, error) {
+	file := filepath.Join(directory, "config")
+	document, err := readUserDocument(file)
+	if err != nil {
+		return nil, err
+	}
+	h := &HalyardConfig{Document: document, Profiles: map[string]ProfileFile{},
+		ServiceSettings: map[string]*yaml.Node{}}
+	if h.DeploymentName, h.deployment, err = profile.HalyardDeployment(file, yamledit.Root(document)); err != nil {
+		return nil, fmt.Errorf("%w; %s", err, baseFlagHint)
+	}
+	profiles, err := profile.HalyardProfileFiles(directory, h.DeploymentName)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range profiles {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		name := filepath.Base(file)
+		h.Profiles[name] = ProfileFile{content, h.DeploymentName + "/profiles/" + name}
+	}
+	for _, service := range append(SplitClouddriverServices(), "clouddriver") {
+		if file := filepath.Join(directory, h.DeploymentName, "service-settings", service+".yml"); IsFile(file) {
+			if h.ServiceSettings[service], err = readUserDocument(file); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return h, nil
+}
+
+// readUserDocument reads one of the user's YAML files. The file must be empty or contain a single document that is a
+// mapping.
+func readUserDocument(file string) (*yaml.Node, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	documents, err := yamledit.ParseUserFile(file, content)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(documents) == 0:
+		return yamledit.NewDocument(), nil
+	case len(documents) > 1:
+		return nil, fmt.Errorf("%s has several YAML documents; combine them into one", file)
+	}
+	return documents[0], nil
+}
