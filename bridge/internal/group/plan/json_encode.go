@@ -98,3 +98,9 @@ func appendMarshaled(out []byte, value any) []byte {
 	content, _ := json.Marshal(value) // Marshal cannot fail on decoded JSON.
 	return append(out, content...)
 }
+
+// isNumber reports whether text is a JSON number.
+func isNumber(text string) bool {
+	isDigit := func(c byte) bool { return c >= '0' && c <= '9' }
+	return text != "" && (text[0] == '-' || isDigit(text[0])) && isDigit(text[len(text)-1]) && json.Valid([]byte(text))
+}

@@ -13,28 +13,25 @@ import (
 const jsonSample = `{"kind":"Deployment", "n":[0,-1,2.50,1e3,true,false,null,[],{}],` + "\n\t" +
 	`"metadata":{"annotations":{"a":"{\"b\":1}\n","c\\n":"\\\"\u00e9\/<&>","d":"é\ud800"}},"n2":{"k":1,"k":2}}`
 
-// compareWithStandardLibrary fails unless decodeFast and appendJSON agree with encoding/json. It reports whether
-// decodeFast accepted the input.
+// compareWithStandardLibrary fails unless Decode and appendJSON agree with encoding/json. It reports whether
+// Decode accepted the input.
 func compareWithStandardLibrary(t *testing.T, content []byte) bool {
 	t.Helper()
-	got := decodeFast(content)
-	if got == nil {
-		return false
-	}
+	got, gotErr := Decode(content)
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.UseNumber()
 	var want Object
-	if err := decoder.Decode(&want); err != nil || !reflect.DeepEqual(got, want) {
+	if err := decoder.Decode(&want); (err == nil) != (gotErr == nil) || !reflect.DeepEqual(got, want) {
 		t.Fatalf("%q: decoded %v, want %v (%v)", content, got, want, err)
 	}
 	value := []any{got, Object(nil), []any(nil), got.Labels()}
 	if marshaled, err := json.Marshal(value); err != nil || !bytes.Equal(appendJSON(nil, value), marshaled) {
 		t.Fatalf("%q: encoded %s, want %s (%v)", content, appendJSON(nil, value), marshaled, err)
 	}
-	return true
+	return gotErr == nil
 }
 
-func TestFastJSON_AgreesWithStandardLibraryAfterEveryEdit(t *testing.T) {
+func TestJSON_AgreesWithStandardLibraryAfterEveryEdit(t *testing.T) {
 	if !compareWithStandardLibrary(t, []byte(jsonSample)) {
 		t.Fatal("the sample was not decoded")
 	}
@@ -48,7 +45,7 @@ func TestFastJSON_AgreesWithStandardLibraryAfterEveryEdit(t *testing.T) {
 }
 
 func TestDecode_AcceptsDeepObject(t *testing.T) {
-	const depth = 2 * maxFastDepth
+	const depth = 200
 	if _, err := Decode([]byte(strings.Repeat(`{"a":`, depth) + "1" + strings.Repeat("}", depth))); err != nil {
 		t.Error(err)
 	}

@@ -32,21 +32,8 @@ type Object map[string]any
 
 // Decode decodes one JSON object.
 func Decode(content []byte) (Object, error) {
-	if o := decodeFast(content); o != nil {
-		return o, nil
-	}
-	return decodeStandard(content)
-}
-
-// decodeStandard is like Decode, but always uses encoding/json.
-func decodeStandard(content []byte) (Object, error) {
-	decoder := json.NewDecoder(bytes.NewReader(content))
-	decoder.UseNumber()
-	var o Object
-	if err := decoder.Decode(&o); err != nil || o == nil {
-		return nil, errInvalidManifest
-	}
-	return o, nil
+	o, _, err := decodeObject(content, nil)
+	return o, err
 }
 
 // DecodeManifests returns the objects in a stream of manifests, with lists flattened. It uses kubectl's decoder.

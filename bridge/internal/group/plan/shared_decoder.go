@@ -1,9 +1,8 @@
 package plan
 
 import (
-	"encoding/json"
+	"bytes"
 	"reflect"
-	"strings"
 	"sync"
 )
 
@@ -27,7 +26,7 @@ type SharedDecoder struct {
 
 // sharedValue is a JSON object together with the text from which it was decoded.
 type sharedValue struct {
-	text   string
+	text   []byte
 	object map[string]any
 	// encoded returns the JSON that fingerprints hash. encodedAnnotations returns the same for a map of annotations.
 	encoded, encodedAnnotations func() encodedJSON
@@ -36,14 +35,11 @@ type sharedValue struct {
 // Decode is like the function Decode, but also rejects text after the object. Content that it accepts is therefore
 // valid JSON.
 func (s *SharedDecoder) Decode(content []byte) (Object, error) {
-	d := fastDecoder{text: string(content), shared: s}
-	if o, isObject := d.value(0).(map[string]any); isObject && !d.failed && strings.Trim(d.text, " \t\r\n") == "" {
-		return o, nil
-	}
-	if !json.Valid(content) {
+	o, rest, err := decodeObject(content, s)
+	if len(bytes.TrimLeft(rest, " \t\r\n")) > 0 {
 		return nil, errInvalidManifest
 	}
-	return decodeStandard(content)
+	return o, err
 }
 
 // findObject returns the shared value whose object is value itself, and not only equal to value.
@@ -73,33 +69,32 @@ func (s *SharedDecoder) encodedOrSelf(value any) any {
 // isSharedField reports whether a SharedDecoder shares the values of a field.
 func isSharedField(name string) bool { return name == "template" || name == "annotations" }
 
-// decodeValue decodes the next value of d.
-func (s *SharedDecoder) decodeValue(d *fastDecoder, depth int) any {
-	if d.peek() != '{' {
-		return d.value(depth)
-	}
-	text := d.text
+// readObject decodes the next value of d, which is an object that follows its name.
+func (s *SharedDecoder) readObject(d valueDecoder) (any, error) {
+	text := d.content[d.tokens.InputOffset():]
+	text = text[bytes.IndexByte(text, '{'):]
 	if known, found := s.find(text); found {
-		d.text = text[len(known.text):]
-		return known.object
+		_, err := d.tokens.ReadValue()
+		return known.object, err
 	}
-	value := d.value(depth)
-	if size := len(text) - len(d.text); !d.failed && size >= minSharedValueBytes && size <= maxSharedValueBytes {
+	value, err := d.readValue()
+	size := len(text) - len(d.content[d.tokens.InputOffset():])
+	if err == nil && size >= minSharedValueBytes && size <= maxSharedValueBytes {
 		s.add(text[:size])
 	}
-	return value
+	return value, err
 }
 
 // find returns the known value with which text begins.
-func (s *SharedDecoder) find(text string) (_ sharedValue, found bool) {
+func (s *SharedDecoder) find(text []byte) (_ sharedValue, found bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.findLocked(text)
 }
 
-func (s *SharedDecoder) findLocked(text string) (_ sharedValue, found bool) {
+func (s *SharedDecoder) findLocked(text []byte) (_ sharedValue, found bool) {
 	for _, v := range s.values {
-		if strings.HasPrefix(text, v.text) {
+		if bytes.HasPrefix(text, v.text) {
 			return v, true
 		}
 	}
@@ -107,16 +102,14 @@ func (s *SharedDecoder) findLocked(text string) (_ sharedValue, found bool) {
 }
 
 // add stores a valid JSON object, unless it is known or the limit is reached.
-func (s *SharedDecoder) add(text string) {
+func (s *SharedDecoder) add(text []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, found := s.findLocked(text); found || len(s.values) == maxSharedValues {
 		return
 	}
-	// Decode a copy, because the keys of a decoded object keep their whole input in memory.
-	v := sharedValue{text: strings.Clone(text)}
-	d := fastDecoder{text: v.text}
-	v.object, _ = d.value(0).(map[string]any)
+	v := sharedValue{text: bytes.Clone(text)}
+	v.object, _ = Decode(text) // Decode the text again, so that the object contains no other shared value.
 	v.encoded = sync.OnceValue(func() encodedJSON { return appendJSON(nil, v.object) })
 	v.encodedAnnotations = sync.OnceValue(func() encodedJSON {
 		return appendJSON(nil, withoutControllerAnnotations(v.object))
