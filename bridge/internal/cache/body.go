@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,12 +15,10 @@ import (
 // the rows that it reads. The body must therefore describe exactly that row, refer only to rows of the same account,
 // and have the structure of Clouddriver's CacheData class.
 func validateBody(account string, key cats.Key, id string, body []byte) error {
-	r := &jsonReader{data: body}
+	r := newJSONReader(body)
 	seen := 0
 	if r.peek() != '{' { // Report a syntax error in preference to "expected a JSON object".
-		if err := r.skipValue(); err != nil {
-			return err
-		}
+		return cmp.Or(r.skipValue(), errNotObject)
 	}
 	err := r.readObject(func(name []byte) error {
 		switch string(name) {
@@ -108,7 +107,7 @@ func (r *jsonReader) readMonikerField(name []byte) error {
 		if null, err := r.consumeNull(); null || err != nil {
 			return err
 		}
-		digits, err := r.readNumber()
+		digits, err := r.readToken()
 		if err == nil {
 			_, err = strconv.ParseInt(string(digits), 10, 32)
 		}

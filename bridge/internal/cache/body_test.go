@@ -73,8 +73,13 @@ func FuzzReader(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r := &jsonReader{data: data}
+		r := newJSONReader(data)
 		err := r.skipValue()
+		slow := newJSONReader(data)
+		slow.checksEveryToken = true
+		if slowErr := slow.skipValue(); (slowErr == nil) != (err == nil) {
+			t.Fatalf("got %v, but %v when every token is checked", err, slowErr)
+		}
 		if err == nil {
 			err = r.expectEOF()
 		}
@@ -99,13 +104,12 @@ func FuzzReader(f *testing.F) {
 func compareMembers(t *testing.T, object []byte) {
 	t.Helper()
 	got := map[string]json.RawMessage{}
-	r := &jsonReader{data: object}
+	r := newJSONReader(object)
 	err := r.readObject(func(name []byte) error {
 		member := string(name)
-		r.peek()
-		start := r.pos
+		start := r.tokens.InputOffset()
 		err := r.skipValue()
-		got[member] = object[start:r.pos]
+		got[member] = bytes.TrimLeft(object[start:r.tokens.InputOffset()], ": \t\r\n")
 		return err
 	})
 	if err != nil {
@@ -162,9 +166,19 @@ func TestJSONReader_EnforcesLimits(t *testing.T) {
 		"name too long":     {`{"a":[{"` + strings.Repeat("n", maxFieldNameBytes+1) + `":1}]}`, errNameTooLong},
 		"long string value": {`"` + strings.Repeat("n", maxFieldNameBytes+1) + `"`, nil},
 	} {
-		r := &jsonReader{data: []byte(c.body)}
+		r := newJSONReader([]byte(c.body))
 		if err := r.skipValue(); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestJSONReader_RejectsLongNumberAtEveryOffset(t *testing.T) {
+	number := "-1." + strings.Repeat("1", maxNumberLength-5) + "e+1"
+	for offset := range maxNumberLength {
+		r := newJSONReader([]byte("[" + strings.Repeat(" ", offset) + number + "]"))
+		if err := r.skipValue(); !errors.Is(err, errNumberTooLong) {
+			t.Errorf("offset %d: %v, want %v", offset, err, errNumberTooLong)
 		}
 	}
 }
@@ -176,7 +190,7 @@ func TestJSONReader_RejectsDuplicateFields(t *testing.T) {
 			object += fmt.Sprintf(`"n%d":0,`, i)
 		}
 		for _, duplicate := range []string{`"n0"`, fmt.Sprintf(`"n%d"`, count-1), `"\u006e0"`} {
-			r := &jsonReader{data: []byte(object + duplicate + ":0}")}
+			r := newJSONReader([]byte(object + duplicate + ":0}"))
 			if err := r.readObject(func([]byte) error {
 				return r.skipValue()
 			}); err == nil || !strings.Contains(err.Error(), "duplicate field") {

@@ -75,12 +75,8 @@ func TestReadManifest_AllowsAnySpecInCustomResources(t *testing.T) {
 		{"v1", "Pod", `"status":"Ready"`, false},
 	} {
 		key := cats.Key{Type: cats.TypeOf(c.apiVersion, c.kind), Scope: "web", Name: "listed"}
-		r := &jsonReader{
-			data: []byte(
-				`{"apiVersion":"` + c.apiVersion + `","kind":"` + c.kind +
-					`","metadata":{"name":"listed","namespace":"web"},` + c.fields + `}`,
-			),
-		}
+		r := newJSONReader([]byte(`{"apiVersion":"` + c.apiVersion + `","kind":"` + c.kind +
+			`","metadata":{"name":"listed","namespace":"web"},` + c.fields + `}`))
 		if err := r.readManifest(key); (err == nil) != c.valid {
 			t.Errorf("%s %s: %v", c.kind, c.fields, err)
 		}
