@@ -96,33 +96,22 @@ func visitReferences(o plan.Object, visit func(kind, name string) string) {
 	} else if !ref.IsController() && !ref.HasKind("job") {
 		return
 	}
-	for _, volume := range objectsIn(pod, "volumes") {
+	for _, volume := range pod.ListField("volumes") {
 		replace("configMap", volume.NestedObject("configMap"), "name")
 		replace("secret", volume.NestedObject("secret"), "secretName")
-		for _, source := range objectsIn(volume.NestedObject("projected"), "sources") {
+		for _, source := range volume.NestedObject("projected").ListField("sources") {
 			replace("configMap", source.NestedObject("configMap"), "name")
 			replace("secret", source.NestedObject("secret"), "name")
 		}
 	}
-	for _, container := range append(objectsIn(pod, "containers"), objectsIn(pod, "initContainers")...) {
-		for _, variable := range objectsIn(container, "env") {
+	for _, container := range append(pod.ListField("containers"), pod.ListField("initContainers")...) {
+		for _, variable := range container.ListField("env") {
 			replace("configMap", variable.NestedObject("valueFrom", "configMapKeyRef"), "name")
 			replace("secret", variable.NestedObject("valueFrom", "secretKeyRef"), "name")
 		}
-		for _, source := range objectsIn(container, "envFrom") {
+		for _, source := range container.ListField("envFrom") {
 			replace("configMap", source.NestedObject("configMapRef"), "name")
 			replace("secret", source.NestedObject("secretRef"), "name")
 		}
 	}
-}
-
-// objectsIn returns the objects in a list field.
-func objectsIn(parent plan.Object, field string) (objects []plan.Object) {
-	items, _ := parent[field].([]any)
-	for _, item := range items {
-		if o, isMap := item.(map[string]any); isMap {
-			objects = append(objects, o)
-		}
-	}
-	return objects
 }

@@ -37,7 +37,7 @@ func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 		return Fingerprint{}
 	}
 	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid")}
-	content := o.comparableContent()
+	content := o.ComparableContent()
 	switch ref, spec := o.Ref(), o.NestedObject("spec"); {
 	case ref.IsController():
 		replicas, _ := spec["replicas"].(json.Number)
@@ -87,7 +87,7 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	return f
 }
 
-// fullHash returns Fingerprint.FullHash. content must encode to the same JSON as o.comparableContent().
+// fullHash returns Fingerprint.FullHash. content must encode to the same JSON as o.ComparableContent().
 func (s *SharedDecoder) fullHash(o Object, content map[string]any) string {
 	metadata := o.NestedObject("metadata")
 	var annotations any
@@ -110,8 +110,8 @@ func withoutControllerAnnotations(all map[string]any) map[string]any {
 	return annotations
 }
 
-// comparableContent returns the content without the number of replicas, which an autoscaler may own.
-func (o Object) comparableContent() map[string]any {
+// ComparableContent returns the content without the number of replicas, which an autoscaler may own.
+func (o Object) ComparableContent() map[string]any {
 	content := o.Content()
 	if spec := content.NestedObject("spec"); spec != nil {
 		content["spec"] = map[string]any(withoutReplicas(spec))
@@ -140,14 +140,14 @@ func hashJSON(value any) string {
 // HasContent reports whether a live object has the content of a manifest, apart from metadata and replicas.
 func (o Object) HasContent(manifest Object) bool {
 	if applied := o.LastApplied(); applied != nil {
-		return jsonEqual(applied.comparableContent(), manifest.comparableContent())
+		return jsonEqual(applied.ComparableContent(), manifest.ComparableContent())
 	}
-	return containsFields(o.comparableContent(), manifest.comparableContent())
+	return containsFields(o.ComparableContent(), manifest.ComparableContent())
 }
 
 // EqualIgnoringReplicas reports whether two manifests differ at most in their number of replicas.
 func (o Object) EqualIgnoringReplicas(other Object) bool {
-	return jsonEqual(o["metadata"], other["metadata"]) && jsonEqual(o.comparableContent(), other.comparableContent())
+	return jsonEqual(o["metadata"], other["metadata"]) && jsonEqual(o.ComparableContent(), other.ComparableContent())
 }
 
 // EqualIgnoringMetadata reports whether two values of LastAppliedAnnotation differ at most in their metadata.

@@ -68,7 +68,7 @@ func TestFingerprint_HashesWhatStandardLibraryEncodes(t *testing.T) {
 		got := o.Fingerprint()
 		if got.ContentHash != hash(withoutReplicas(o.NestedObject("spec"))) ||
 			got.PodTemplateHash != hash(o.NestedObject("spec")["template"]) ||
-			got.FullHash != hash([]any{o.comparableContent(), Object{}, Object{}, nil}) {
+			got.FullHash != hash([]any{o.ComparableContent(), Object{}, Object{}, nil}) {
 			t.Errorf("spec %s: the hashes of %+v differ from those of stored fingerprints", spec, got)
 		}
 	}

@@ -137,14 +137,6 @@ func contains(actual, want any) bool {
 	return equal(actual, want)
 }
 
-// contentOf returns the fields other than metadata, status and the number of replicas.
-func contentOf(o plan.Object) map[string]any {
-	if o.NestedObject("spec") == nil {
-		return o.Content()
-	}
-	return withField(o.Content(), nil, "spec", "replicas")
-}
-
 func hasSameLastApplied(a, b plan.Object) bool {
 	return a.Annotation(plan.LastAppliedAnnotation) == b.Annotation(plan.LastAppliedAnnotation)
 }
@@ -153,9 +145,9 @@ func hasSameLastApplied(a, b plan.Object) bool {
 // fields to Pods and ServiceAccounts, so added fields do not count for these kinds.
 func hasSameContent(stored, live plan.Object) bool {
 	if stored.Ref().HasKind("pod", "serviceAccount") {
-		return hasSameLastApplied(stored, live) && contains(contentOf(live), contentOf(stored))
+		return hasSameLastApplied(stored, live) && contains(live.ComparableContent(), stored.ComparableContent())
 	}
-	return hasSameLastApplied(stored, live) && equal(contentOf(stored), contentOf(live))
+	return hasSameLastApplied(stored, live) && equal(stored.ComparableContent(), live.ComparableContent())
 }
 
 // hasNewerContent reports whether an object would still differ from before once the rollout's change is reverted, which
@@ -163,9 +155,9 @@ func hasSameContent(stored, live plan.Object) bool {
 // deployed. Controllers add fields to many kinds, so an added field counts only in workloads, ConfigMaps and Secrets.
 func hasNewerContent(ref plan.Ref, before, target plan.Object) bool {
 	if ref.IsController() || ref.HasKind("cronJob", "configMap", "secret") {
-		return !hasSameLastApplied(before, target) || !equal(contentOf(before), contentOf(target))
+		return !hasSameLastApplied(before, target) || !equal(before.ComparableContent(), target.ComparableContent())
 	}
-	return !hasSameLastApplied(before, target) || !contains(contentOf(target), contentOf(before))
+	return !hasSameLastApplied(before, target) || !contains(target.ComparableContent(), before.ComparableContent())
 }
 
 // isSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.

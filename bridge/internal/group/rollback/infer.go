@@ -60,7 +60,7 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 	// The dry run's hash is exact for a controller, whose manifest may spell quantities differently than the cluster.
 	exact := c.Ref.IsController() && c.Intent.ExpectedHash != ""
 	if exact && live.Fingerprint().ContentHash != c.Intent.ExpectedHash ||
-		!exact && !contains(contentOf(live), contentOf(withField(manifest, nil, "apiVersion"))) {
+		!exact && !contains(live.ComparableContent(), withField(manifest, nil, "apiVersion").ComparableContent()) {
 		return nil, false
 	}
 	if uidOf(c.before) != uidOf(live) {
