@@ -73,6 +73,7 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/api/respond$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$
+            - github.com/fairlead/fairlead/bridge/internal/legacy$
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the admin server does not import the handlers that it serves"}
@@ -84,6 +85,7 @@ linters:
           allow:
             - github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$
             - github.com/fairlead/fairlead/bridge/internal/api/admin$
+            - github.com/fairlead/fairlead/bridge/internal/api/respond$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$
@@ -179,6 +181,7 @@ linters:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/session$, desc: "accounts do not depend on configuration or on connections"}
         leaves:
           files:
+            - "**/bridge/internal/legacy/*.go"
             - "**/bridge/internal/store/*.go"
             - "**/bridge/internal/operations/call/**"
             - "**/bridge/internal/group/groupspec/**"

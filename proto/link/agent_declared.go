@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -97,7 +98,8 @@ func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 // rejectExcludedAccount reports to the bridge why a dynamic account is not declared.
 func (a *Agent) rejectExcludedAccount(acc *agentAccount) {
 	if revision := acc.declaration.GetDynamic(); revision > 0 {
-		a.RejectAssignment(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
+		a.RejectAssignment(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason,
+			ProblemCode: string(reasoncode.AssignmentRejected)})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -137,7 +138,7 @@ func (b *Bridge) receiveClusterInfo(f *linkv1.Facts) {
 	acc := b.accounts[f.GetAccount()]
 	size := proto.Size(f)
 	if size > maxClusterInfoBytes {
-		f = &linkv1.Facts{Account: f.GetAccount(),
+		f = &linkv1.Facts{Account: f.GetAccount(), ProblemCode: string(reasoncode.TooLarge),
 			Problem: fmt.Sprintf(
 				"the cluster information reported by the agent is %d bytes, which exceeds the limit of %d; restrict the account to specific namespaces", size, maxClusterInfoBytes)}
 		size = 0
@@ -145,7 +146,7 @@ func (b *Bridge) receiveClusterInfo(f *linkv1.Facts) {
 	if acc != nil {
 		if b.clusterInfoBytes += size - acc.clusterInfoBytes; b.clusterInfoBytes > maxSessionClusterInfoBytes {
 			b.clusterInfoBytes -= size
-			f = &linkv1.Facts{Account: f.GetAccount(),
+			f = &linkv1.Facts{Account: f.GetAccount(), ProblemCode: string(reasoncode.TooLarge),
 				Problem: fmt.Sprintf(
 					"the cluster information for all of this agent's accounts exceeds %d bytes; move some accounts to another agent", maxSessionClusterInfoBytes)}
 			size = 0

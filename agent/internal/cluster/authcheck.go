@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -60,17 +61,17 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 			// reports that problem.
 		case !c.setCredentialsProblem(checkedTransport, problem):
 			// Discard the result if the credentials changed during the check.
-		case problem == "":
+		case problem.code == "":
 			retry.Reset()
 			if lastProblem != "" {
 				c.log.Info("API server accepts the account's credentials again", "server", c.connection.server)
 			}
 			lastProblem = ""
 		default:
-			if lastProblem != problem {
-				c.log.Error("API server rejected the account's credentials", "error", problem)
+			if lastProblem != problem.message {
+				c.log.Error("API server rejected the account's credentials", "error", problem.message)
 			}
-			lastProblem = problem
+			lastProblem = problem.message
 		}
 		select {
 		case <-ctx.Done():
@@ -85,7 +86,7 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 // setCredentialsProblem records why the API server rejects the credentials of checkedTransport. An empty problem means
 // that the credentials are accepted. If the account has switched to new credentials since the check,
 // setCredentialsProblem records nothing and returns false.
-func (c *Cluster) setCredentialsProblem(checkedTransport *credentialedTransport, problem string) bool {
+func (c *Cluster) setCredentialsProblem(checkedTransport *credentialedTransport, problem accountProblem) bool {
 	c.credentialsMu.Lock()
 	defer c.credentialsMu.Unlock()
 	if checkedTransport != c.connection.transports.current.Load() {
@@ -97,21 +98,22 @@ func (c *Cluster) setCredentialsProblem(checkedTransport *credentialedTransport,
 
 var errAccessUnknown = errors.New("access has not been checked for every kind yet")
 
-// checkCredentials returns why the API server rejects the current credentials, or "" if it accepts them. It returns an
-// error if the check is inconclusive.
-func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
+// checkCredentials returns why the API server rejects the current credentials, if it does. It returns an error if
+// the check is inconclusive.
+func (c *Cluster) checkCredentials(ctx context.Context) (accountProblem, error) {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, authCheckKey{}, true), clusterCheckTimeout)
 	defer cancel()
 	client, err := discovery.NewDiscoveryClientForConfig(c.connection.inventoryConfig(ctx))
 	if err != nil {
-		return "", err
+		return accountProblem{}, err
 	}
 	// Request /api because it requires authentication, unlike /version.
 	switch err := client.RESTClient().Get().AbsPath("/api").Do(ctx).Error(); {
 	case apierrors.IsUnauthorized(err):
-		return c.connection.transports.current.Load().unauthorizedMessage(time.Now()), nil
+		message := c.connection.transports.current.Load().unauthorizedMessage(time.Now())
+		return accountProblem{reasoncode.Unauthorized, message}, nil
 	case err != nil && !isForbidden(err):
-		return "", err
+		return accountProblem{}, err
 	}
 	return c.checkAllKindsForbidden(ctx)
 }
@@ -128,27 +130,27 @@ func (r *credentialedTransport) unauthorizedMessage(now time.Time) string {
 	return text
 }
 
-// checkAllKindsForbidden returns a problem message if the account cannot list any of its kinds, and "" otherwise.
-func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
+// checkAllKindsForbidden returns a problem if the account cannot list any of its kinds.
+func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (accountProblem, error) {
 	c.mu.Lock()
 	cachesNothing := c.watchedKinds != nil && len(c.watchedKinds) == 0
 	c.mu.Unlock()
 	if cachesNothing { // The watches of namespaces and CRDs are optional.
-		return "", nil
+		return accountProblem{}, nil
 	}
 	client, err := newInventoryClient(ctx, c.connection)
 	if err != nil {
-		return "", err
+		return accountProblem{}, err
 	}
 	forbiddenKinds, anyWasSynced := 0, false
 	for _, s := range c.allStates() {
 		switch err := s.probeList(ctx, client); {
 		case err == nil:
-			return "", nil
+			return accountProblem{}, nil
 		// Skip a kind that the API server does not serve or that is not configured for caching.
 		case errors.Is(err, errKindNeverRequested) && s.snapshot().State == "unknown":
 		case !isForbidden(err):
-			return "", errAccessUnknown
+			return accountProblem{}, errAccessUnknown
 		default:
 			forbiddenKinds++
 			anyWasSynced = anyWasSynced || s.hasEverSynced()
@@ -156,28 +158,29 @@ func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
 	}
 	switch {
 	case forbiddenKinds == 0:
-		return "", nil
+		return accountProblem{}, nil
 	case anyWasSynced:
-		return c.allForbiddenMessage(), nil
+		return c.allForbiddenProblem(), nil
 	case len(c.account.Namespaces) > 0:
-		return "API server " + c.connection.server + " denies the account's user access to every kind in " +
+		return accountProblem{reasoncode.Forbidden, "API server " + c.connection.server +
+			" denies the account's user access to every kind in " +
 			c.describeNamespaces() + " (403 Forbidden); check that each namespace exists, and that a RoleBinding " +
-			"grants the user access to it", nil
+			"grants the user access to it"}, nil
 	}
-	return "API server " + c.connection.server +
+	return accountProblem{reasoncode.Forbidden, "API server " + c.connection.server +
 		" denies the account's user access to every kind (403 Forbidden); " +
-		"grant the user RBAC permissions, for example with the Helm value rbac.level: deploy", nil
+		"grant the user RBAC permissions, for example with the Helm value rbac.level: deploy"}, nil
 }
 
-// allForbiddenMessage returns the problem of an account that has lost access to all of its kinds.
-func (c *Cluster) allForbiddenMessage() string {
+// allForbiddenProblem returns the problem of an account that has lost access to all of its kinds.
+func (c *Cluster) allForbiddenProblem() accountProblem {
 	denial := "API server " + c.connection.server +
 		" now denies access to every cached kind (403 Forbidden), so the cache is no longer updated; "
 	if len(c.account.Namespaces) == 0 {
-		return denial + "restore the account's RBAC permissions"
+		return accountProblem{reasoncode.Forbidden, denial + "restore the account's RBAC permissions"}
 	}
-	return "cannot cache " + c.describeNamespaces() + ": " + denial +
-		"the namespace or its RoleBinding may have been deleted"
+	return accountProblem{reasoncode.NamespaceForbidden, "cannot cache " + c.describeNamespaces() + ": " + denial +
+		"the namespace or its RoleBinding may have been deleted"}
 }
 
 // describeNamespaces names the first namespaces of an account that is limited to namespaces.
@@ -202,5 +205,5 @@ func (c *Cluster) SetConfigProblem(text string) {
 	if text != "" {
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text
 	}
-	c.infoCollector.setProblem(configProblemKey, text)
+	c.infoCollector.setProblem(configProblemKey, accountProblem{reasoncode.InvalidConfiguration, text})
 }

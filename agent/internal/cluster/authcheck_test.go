@@ -134,6 +134,9 @@ func TestAuthCheck_ReportsRejectionAtStartup(t *testing.T) {
 	if problem := f.reportedProblem(); strings.Contains(problem, "is not responding") {
 		t.Error(problem)
 	}
+	if code := f.cluster.infoCollector.snapshot().GetProblemCode(); code != "Unauthorized" {
+		t.Errorf("got the problem code %q", code)
+	}
 	f.useToken(access, access.RESTConfig.BearerToken)
 	f.eventually("the kinds are live and nothing is wrong", func() bool {
 		return f.sink.isLive("configMap", "pod") &&
@@ -200,7 +203,7 @@ func TestAuthCheck_AcceptsAccountThatCachesNoKind(t *testing.T) {
 		kinds := f.cluster.Status().Kinds
 		return len(kinds) > 0 && !slices.ContainsFunc(kinds, func(k KindStatus) bool { return k.State != "forbidden" })
 	})
-	if problem, err := f.cluster.checkCredentials(t.Context()); problem != "" || err != nil {
+	if problem, err := f.cluster.checkCredentials(t.Context()); problem.code != "" || err != nil {
 		t.Errorf("got the problem %q and the error %v", problem, err)
 	}
 }

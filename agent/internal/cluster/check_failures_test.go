@@ -75,7 +75,7 @@ func TestWatchCheck_FindsNamespaceThatBecameForbidden(t *testing.T) {
 	for _, namespace := range []string{working, denied} {
 		proxy.rejectPaths(func(path string) bool { return strings.Contains(path, "/"+namespace+"/") },
 			http.StatusForbidden, failureStatus(403, "Forbidden", "no role"))
-		if problem, err := f.cluster.checkCredentials(t.Context()); problem != "" || err != nil {
+		if problem, err := f.cluster.checkCredentials(t.Context()); problem.code != "" || err != nil {
 			t.Fatalf("one forbidden namespace gives the problem %q and the error %v", problem, err)
 		}
 	}

@@ -132,8 +132,8 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 	}
 	c.reachability.onChange = func() {
 		_, problem := c.reachability.status()
-		if problem != "" {
-			problem = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem)
+		if problem.code != "" {
+			problem.message = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem.message)
 		} else {
 			c.retrySignals.notifyAll()
 		}

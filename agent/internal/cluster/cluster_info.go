@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -32,17 +33,23 @@ type infoCollector struct {
 	serverVersion   string
 	namespaces      []string
 	customResources []*linkv1.CustomResource
-	// problems holds the account's current error messages. Each key identifies a source of errors, such as
+	// problems holds the account's current problems. Each key identifies a source of errors, such as
 	// credentialsProblemKey.
-	problems     map[string]string
+	problems     map[string]accountProblem
 	listFailures listFailureSet
+}
+
+// accountProblem is a reason why an account does not work. The zero value means that there is no problem.
+type accountProblem struct {
+	code    reasoncode.Code
+	message string
 }
 
 func newInfoCollector(account string) *infoCollector {
 	return &infoCollector{
 		account:       account,
 		changed:       make(chan struct{}, 1),
-		problems:      map[string]string{},
+		problems:      map[string]accountProblem{},
 		pendingFields: map[string]bool{},
 		listFailures: listFailureSet{byWatch: map[*kindWatch]map[string]listFailure{},
 			failedChecks: map[*activeWatch]listFailure{}},
@@ -68,14 +75,14 @@ func (f *infoCollector) update(change func()) {
 	wake.Notify(f.changed)
 }
 
-func (f *infoCollector) setProblem(key, text string) {
+func (f *infoCollector) setProblem(key string, p accountProblem) {
 	f.update(func() {
-		if text == "" {
+		if p.message == "" {
 			delete(f.problems, key)
 		} else {
 			// Replace invalid UTF-8, which cannot be sent to the bridge. The text may quote a response from a gateway
 			// in front of the API server.
-			f.problems[key] = strings.ToValidUTF8(text, "\uFFFD")
+			f.problems[key] = accountProblem{p.code, strings.ToValidUTF8(p.message, "\uFFFD")}
 		}
 	})
 }
@@ -88,33 +95,38 @@ func (f *infoCollector) snapshot() *linkv1.Facts {
 
 func (f *infoCollector) snapshotLocked() *linkv1.Facts {
 	failures, _ := f.listFailuresLocked()
+	problem := f.joinProblemsLocked("")
 	return &linkv1.Facts{
 		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
-		ServerVersion: f.serverVersion, Problem: f.joinProblemsLocked(""), ListFailures: failures,
+		ServerVersion: f.serverVersion, Problem: problem.message, ProblemCode: string(problem.code),
+		ListFailures: failures,
 	}
 }
 
 // listFailuresLocked returns the list failures and their summary. If the account cannot use its API server at all, that
 // problem explains every failure. The caller must hold f.mu.
-func (f *infoCollector) listFailuresLocked() (failures []*linkv1.ListFailure, problem string) {
-	if cause := cmp.Or(f.problems[credentialsProblemKey], f.problems[reachabilityProblemKey]); cause != "" {
-		return []*linkv1.ListFailure{{Reason: truncate.Text(cause, maxFailureDetailLength)}}, ""
+func (f *infoCollector) listFailuresLocked() (failures []*linkv1.ListFailure, problem accountProblem) {
+	if cause := cmp.Or(f.problems[credentialsProblemKey], f.problems[reachabilityProblemKey]); cause.code != "" {
+		return []*linkv1.ListFailure{{Reason: truncate.Text(cause.message, maxFailureDetailLength),
+			ReasonCode: string(cause.code), Summarized: true}}, accountProblem{}
 	}
 	return f.listFailures.report()
 }
 
-// joinProblemsLocked joins all problems except the one with excludedKey. The caller must hold f.mu.
-func (f *infoCollector) joinProblemsLocked(excludedKey string) string {
+// joinProblemsLocked joins all problems except the one with excludedKey, under the code of the first. The caller
+// must hold f.mu.
+func (f *infoCollector) joinProblemsLocked(excludedKey string) accountProblem {
+	var code reasoncode.Code
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(f.problems)) {
 		if key != excludedKey {
-			problems = append(problems, f.problems[key])
+			code, problems = cmp.Or(code, f.problems[key].code), append(problems, f.problems[key].message)
 		}
 	}
-	if _, summary := f.listFailuresLocked(); summary != "" {
-		problems = append(problems, summary)
+	if _, summary := f.listFailuresLocked(); summary.message != "" {
+		code, problems = cmp.Or(code, summary.code), append(problems, summary.message)
 	}
-	return strings.Join(problems, "; ")
+	return accountProblem{code, strings.Join(problems, "; ")}
 }
 
 // clusterProblem returns the account's error messages as one string, without the message from SetConfigProblem. It also
@@ -122,7 +134,7 @@ func (f *infoCollector) joinProblemsLocked(excludedKey string) string {
 func (f *infoCollector) clusterProblem() (problem string, credentialsRejected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.joinProblemsLocked(configProblemKey), f.problems[credentialsProblemKey] != ""
+	return f.joinProblemsLocked(configProblemKey).message, f.problems[credentialsProblemKey].code != ""
 }
 
 // run sends the cluster info to the sink after each change, until ctx is canceled. It waits for debounceDelay to
@@ -321,11 +333,12 @@ func (r *watchManager) ensureInfoWatches(ctx context.Context, catalog *catalog) 
 					c.infoCollector.namespaces = all
 					delete(c.infoCollector.pendingFields, "namespaces")
 				})
-				c.infoCollector.setProblem("namespaces", "")
+				c.infoCollector.setProblem("namespaces", accountProblem{})
 			},
 			onDrop: func(reason string) {
-				c.infoCollector.setProblem("namespaces", "cannot list namespaces ("+reason+
-					"); grant permission to list namespaces, or specify the namespaces in the account's namespaces setting")
+				c.infoCollector.setProblem("namespaces", accountProblem{reasoncode.Forbidden,
+					"cannot list namespaces (" + reason +
+						"); grant permission to list namespaces, or specify the namespaces in the account's namespaces setting"})
 			},
 		})
 	}

@@ -222,7 +222,7 @@ func (c *Cluster) UpdateCredentials(access *credentials.ClusterAccess) error {
 	if err := c.connection.transports.updateCredentials(access); err != nil {
 		return err
 	}
-	c.infoCollector.setProblem(credentialsProblemKey, "")
+	c.infoCollector.setProblem(credentialsProblemKey, accountProblem{})
 	return nil
 }
 

@@ -98,7 +98,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error) {
 			w.cluster.log.Warn("access to all cached kinds is forbidden; keeping the cached resources", "kind", w.kind,
 				"error", err)
 		}
-		w.cluster.setCredentialsProblem(currentTransport, w.cluster.allForbiddenMessage())
+		w.cluster.setCredentialsProblem(currentTransport, w.cluster.allForbiddenProblem())
 		// Forget the denials, which restarts their grace periods. The kind then stays cached while the account's RBAC
 		// roles are being restored.
 		for _, scope := range w.scopes {
@@ -107,7 +107,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error) {
 		return
 	}
 	w.kindDropped = true
-	w.cluster.infoCollector.setProblem(credentialsProblemKey, "")
+	w.cluster.infoCollector.setProblem(credentialsProblemKey, accountProblem{})
 	w.cluster.log.Warn("access to kind is forbidden; the kind is not cached", "kind", w.kind, "error", err,
 		"retry", w.cluster.timing.denialRetryInterval)
 	w.sink.Drop(w.kind, "forbidden: "+err.Error())

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -11,26 +12,27 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/cluster/kubejson"
 	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // failureCause is a class of reasons why resources cannot be listed or watched.
-type failureCause int
+type failureCause reasoncode.Code
 
 const (
-	causeRequestFailed failureCause = iota
-	causeServerError
-	causeConversionWebhook
-	causeStorageNotReady
-	causeAPIUnavailable
-	causeThrottled
-	causeTimeout
-	causeTooLarge
-	causeForbidden
+	causeRequestFailed     = failureCause(reasoncode.RequestFailed)
+	causeServerError       = failureCause(reasoncode.ServerError)
+	causeConversionWebhook = failureCause(reasoncode.ConversionWebhookFailed)
+	causeStorageNotReady   = failureCause(reasoncode.StorageNotReady)
+	causeAPIUnavailable    = failureCause(reasoncode.APIUnavailable)
+	causeThrottled         = failureCause(reasoncode.Throttled)
+	causeTimeout           = failureCause(reasoncode.Timeout)
+	causeTooLarge          = failureCause(reasoncode.TooLarge)
+	causeForbidden         = failureCause(reasoncode.Forbidden)
 	// causeOmitted is a denial that is no longer assumed to be transient. It is the only cause whose cached rows are
 	// deleted.
-	causeOmitted
+	causeOmitted = failureCause(reasoncode.KindForbidden)
 	// causeNamespaceOmitted means that causeOmitted applies to every kind in a namespace.
-	causeNamespaceOmitted
+	causeNamespaceOmitted = failureCause(reasoncode.NamespaceForbidden)
 )
 
 // describe returns the cause and its fix for users. Older bridges suggest checking the network if a problem contains a
@@ -98,6 +100,26 @@ func classifyFailure(err error) failureCause {
 		return causeServerError
 	}
 	return causeRequestFailed
+}
+
+// classifyConnectionError returns the reason code for an error that affects every request to the API server.
+func classifyConnectionError(err error) reasoncode.Code {
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
+	opErr, isOpErr := errors.AsType[*net.OpError](err)
+	switch code := reasoncode.FromError(err); {
+	case code != "":
+		return code
+	case isForbidden(err):
+		return reasoncode.Forbidden
+	case isAPIServerStatus(err):
+		return reasoncode.ServerError
+	case strings.Contains(err.Error(), "getting credentials: "): // client-go has no error type for exec plugins.
+		return reasoncode.CredentialsUnavailable
+	case isUntrusted, isNotTLS, isOpErr && opErr.Op == "remote error":
+		return reasoncode.TLSFailed
+	}
+	return reasoncode.Unreachable
 }
 
 // isAPIServerStatus reports whether err is a Status from the API server itself, and not a response from a gateway.

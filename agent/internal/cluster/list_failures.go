@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -68,7 +69,8 @@ func (f listFailure) toProto() *linkv1.ListFailure {
 	if f.detail != "" {
 		cause += " (" + f.detail + ")"
 	}
-	return &linkv1.ListFailure{Type: string(f.kind), Namespace: f.namespace, Reason: cause + "; " + fix}
+	return &linkv1.ListFailure{Type: string(f.kind), Namespace: f.namespace, Reason: cause + "; " + fix,
+		ReasonCode: string(f.cause), Fix: fix}
 }
 
 // listFailureSet holds the current failures of an account. infoCollector.mu guards it.
@@ -192,7 +194,7 @@ func compareFailures(a, b listFailure) int {
 }
 
 // report returns the failures for the cluster info, and a summary of those that degrade the account.
-func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem string) {
+func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem accountProblem) {
 	var summaries []string
 	degrading := 0
 	for _, f := range s.reportedFailures() {
@@ -205,6 +207,10 @@ func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem strin
 		if degrading++; degrading <= maxSummarizedFailures {
 			cause, _ := f.describe()
 			summaries = append(summaries, "cannot cache "+f.subject()+": "+cause)
+			failures[len(failures)-1].Summarized = true
+			if problem.code = cmp.Or(problem.code, reasoncode.ListFailed); f.cause == causeNamespaceOmitted {
+				problem.code = reasoncode.NamespaceForbidden
+			}
 		}
 	}
 	if degrading > maxSummarizedFailures {
@@ -212,13 +218,15 @@ func (s *listFailureSet) report() (failures []*linkv1.ListFailure, problem strin
 	}
 	if degrading > maxListFailures {
 		// Cover every kind, because a kind that is left out would count as up to date.
-		failures[maxListFailures-1] = &linkv1.ListFailure{
-			Reason: "more kinds and namespaces fail than can be reported; see the agent's /watches endpoint"}
+		const fix = "see the agent's /watches endpoint"
+		failures[maxListFailures-1] = &linkv1.ListFailure{ReasonCode: string(reasoncode.ListFailed), Fix: fix,
+			Reason: "more kinds and namespaces fail than can be reported; " + fix}
 	}
 	slices.SortFunc(failures, func(a, b *linkv1.ListFailure) int {
 		return cmp.Or(cmp.Compare(a.GetType(), b.GetType()), cmp.Compare(a.GetNamespace(), b.GetNamespace()))
 	})
-	return failures, strings.Join(summaries, "; ")
+	problem.message = strings.Join(summaries, "; ")
+	return failures, problem
 }
 
 // reportFailure records that the kind cannot be listed or watched in namespace. It returns true if the failure or its

@@ -61,13 +61,13 @@ func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
 		status      int
 		body, cause string
 	}{
-		"conversion webhook": {http.StatusInternalServerError, failureStatus(500, "",
+		"ConversionWebhookFailed": {http.StatusInternalServerError, failureStatus(500, "",
 			"conversion webhook for example.com/v1, Kind=X failed: connection refused"), "conversion webhook"},
-		"aggregated API":  {http.StatusServiceUnavailable, "service unavailable", "is unavailable"},
-		"gateway timeout": {http.StatusGatewayTimeout, "<html></html>", "timed out"},
-		"throttling": {http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later"),
+		"APIUnavailable": {http.StatusServiceUnavailable, "service unavailable", "is unavailable"},
+		"Timeout":        {http.StatusGatewayTimeout, "<html></html>", "timed out"},
+		"Throttled": {http.StatusTooManyRequests, failureStatus(429, "TooManyRequests", "later"),
 			"too many requests"},
-		"deep nesting": {http.StatusOK, `{"items":[` + strings.Repeat(`{"a":`, 20_000), "too large"},
+		"TooLarge": {http.StatusOK, `{"items":[` + strings.Repeat(`{"a":`, 20_000), "too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, proxy, _, _ := newTwoNamespaceFixture(t)
@@ -81,6 +81,11 @@ func TestListFailure_ReportsCauseWithoutBlamingAPIServer(t *testing.T) {
 			if !strings.HasPrefix(problem, "cannot cache configMap: ") || !strings.Contains(problem, c.cause) ||
 				!strings.Contains(reason, c.cause) {
 				t.Errorf("problem %q and reason %q, want the kind and the cause %q", problem, reason, c.cause)
+			}
+			if failure := facts.GetListFailures()[0]; facts.GetProblemCode() != "ListFailed" ||
+				failure.GetReasonCode() != name || !failure.GetSummarized() ||
+				!strings.HasSuffix(reason, "; "+failure.GetFix()) {
+				t.Errorf("got the problem code %q and the failure %v", facts.GetProblemCode(), failure)
 			}
 			// Older bridges suggest checking the network if the problem has one of these words.
 			if strings.Contains(problem, "refused") || strings.Contains(problem, "timeout") {
@@ -227,7 +232,7 @@ func TestListFailureSet_BoundsReportAndCoversOmittedEntries(t *testing.T) {
 	failures, problem := set.report()
 	if len(failures) != maxListFailures || failures[0].GetType() != "" ||
 		len(failures[1].GetReason()) > 2*maxFailureDetailLength ||
-		!strings.HasSuffix(problem, "; 98 more kinds or namespaces fail") {
+		!strings.HasSuffix(problem.message, "; 98 more kinds or namespaces fail") {
 		t.Errorf("got %d failures, starting with %.1000v, and the problem %q", len(failures), failures[:2], problem)
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
-// Probe checks that the account's API server responds and accepts the credentials.
+// Probe checks that the account's API server responds and accepts the credentials. The error of a failed request has
+// a reason code.
 func Probe(ctx context.Context, account config.Account, opts Options) error {
 	c, err := newConnection(account, opts)
 	if err != nil {
@@ -25,7 +27,10 @@ func Probe(ctx context.Context, account config.Account, opts Options) error {
 	// Request /api because it requires authentication, unlike /version.
 	err = client.RESTClient().Get().AbsPath("/api").Do(ctx).Error()
 	if apierrors.IsUnauthorized(err) {
-		return errors.New(c.transports.current.Load().unauthorizedMessage(time.Now()))
+		return reasoncode.Unauthorized.Wrap(errors.New(c.transports.current.Load().unauthorizedMessage(time.Now())))
 	}
-	return err
+	if err != nil {
+		return classifyConnectionError(err).Wrap(err)
+	}
+	return nil
 }

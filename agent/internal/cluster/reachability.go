@@ -17,7 +17,7 @@ type reachabilityTracker struct {
 	// lastResponseAt is the time of the last response. consecutiveFailures counts the failures since then.
 	lastResponseAt      time.Time
 	consecutiveFailures int
-	problem             string
+	problem             accountProblem
 	// onChange is called whenever the problem field changes. The caller does not hold mu.
 	onChange func()
 
@@ -45,11 +45,11 @@ func (r *reachabilityTracker) record(err error) {
 	r.mu.Lock()
 	before := r.problem
 	if err == nil {
-		r.lastResponseAt, r.consecutiveFailures, r.problem = time.Now(), 0, ""
+		r.lastResponseAt, r.consecutiveFailures, r.problem = time.Now(), 0, accountProblem{}
 	} else {
 		r.consecutiveFailures++
 		if r.consecutiveFailures >= unreachableThreshold || r.lastResponseAt.IsZero() {
-			r.problem = err.Error()
+			r.problem = accountProblem{classifyConnectionError(err), err.Error()}
 		}
 	}
 	changed := r.problem != before
@@ -59,7 +59,7 @@ func (r *reachabilityTracker) record(err error) {
 	}
 }
 
-func (r *reachabilityTracker) status() (last time.Time, problem string) {
+func (r *reachabilityTracker) status() (last time.Time, problem accountProblem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lastResponseAt, r.problem

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -81,7 +82,7 @@ func (c *Cluster) rediscoverForRelist(ctx context.Context) []*linkv1.ListFailure
 	defer cancel()
 	if c.rediscoverKinds(ctx, time.Now()) != nil {
 		return []*linkv1.ListFailure{{Reason: "API discovery did not complete, so new kinds may be missing; " +
-			"check the agent's log"}}
+			"check the agent's log", ReasonCode: string(reasoncode.APIUnavailable)}}
 	}
 	return nil
 }
@@ -94,7 +95,7 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 	s := c.kindStates[t]
 	c.mu.Unlock()
 	if s == nil {
-		return []*linkv1.ListFailure{{Type: string(t),
+		return []*linkv1.ListFailure{{Type: string(t), ReasonCode: string(reasoncode.APIUnavailable),
 			Reason: `API discovery fails for the kind's API group; run "kubectl get apiservices"`}}
 	}
 	isListed := func() bool { return s.progress.listStartedAt.After(since) }
@@ -121,7 +122,8 @@ func (c *Cluster) relistKind(ctx context.Context, t cats.Type, since time.Time,
 			return failures
 		case ctx.Err() != nil:
 			return append(failures, &linkv1.ListFailure{Type: string(t), Reason: "the list did not finish in time, " +
-				"and continues in the background; run the resync again with --kind"})
+				"and continues in the background; run the resync again with --kind",
+				ReasonCode: string(reasoncode.Timeout)})
 		case listed:
 			// Keep polling, because an earlier failure ends only after the new watch has stayed open.
 			_ = backoff.Sleep(ctx, relistPollInterval) // If ctx ends, the next iteration returns.
@@ -139,7 +141,7 @@ func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure,
 	}
 	if len(failures) == 0 && status.State != "live" && status.State != "listing" {
 		// Rejected credentials, for example, are recorded for the whole account instead of the kind.
-		return []*linkv1.ListFailure{{Type: string(status.Kind),
+		return []*linkv1.ListFailure{{Type: string(status.Kind), ReasonCode: string(reasoncode.ListFailed),
 			Reason: truncate.Text(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}, true
 	}
 	return failures, failsEverywhere

@@ -203,7 +203,7 @@ func (r *syncRound) publishLocked() {
 	r.state.setLastSyncedListWatcher(r.newListWatcher(r.client, r.watchedNamespace))
 	if !r.synced {
 		r.synced = true
-		r.cluster.setCredentialsProblem(r.transport, "")
+		r.cluster.setCredentialsProblem(r.transport, accountProblem{})
 		r.sink.MarkSynced(r.kind)
 		r.state.progress.markSynced(r.startedAt)
 	}

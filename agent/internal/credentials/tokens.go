@@ -8,6 +8,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/fairlead/fairlead/agent/internal/cloud"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // tokenTimeout limits the time to fetch a token. Only the account's own requests wait for the token.
@@ -22,7 +23,7 @@ func (s tokenSource) Token() (*oauth2.Token, error) {
 	defer cancel()
 	t, err := s.fetchToken(ctx)
 	if err != nil {
-		return nil, err
+		return nil, reasoncode.CredentialsUnavailable.Wrap(err)
 	}
 	return &oauth2.Token{AccessToken: t.Value, TokenType: "Bearer", Expiry: t.ExpiresAt}, nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/cluster/transport"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -237,8 +238,8 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 	case *linkv1.Operation_Top:
 		return r.top(o.Top)
 	default:
-		return fmt.Errorf("this agent does not support the operation %T; upgrade the agent to the bridge's version",
-			op.GetOperation())
+		return reasoncode.UnsupportedOperation.Wrap(fmt.Errorf(
+			"this agent does not support the operation %T; upgrade the agent to the bridge's version", op.GetOperation()))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -71,7 +72,8 @@ func toFailure(err error, server string) *linkv1.Failure {
 	if errors.As(err, &urlErr) {
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: formatConnectionError(urlErr, server)}
 	}
-	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
+	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error(),
+		ReasonCode: string(reasoncode.FromError(err))}
 }
 
 // formatConnectionError describes a connection error. For a refused connection, it uses the kubeconfig's host instead

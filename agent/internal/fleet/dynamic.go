@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -64,9 +66,10 @@ func (f *Fleet) Assign(a *linkv1.Assign) {
 		f.log.Warn("cannot serve dynamic account", "account", a.GetAccount(), "revision", a.GetRevision(),
 			"error", err.Error())
 		s.RejectAssignment(&linkv1.Assigned{
-			Account:  a.GetAccount(),
-			Revision: a.GetRevision(),
-			Problem:  strings.ToValidUTF8(err.Error(), "\uFFFD"),
+			Account:     a.GetAccount(),
+			Revision:    a.GetRevision(),
+			Problem:     strings.ToValidUTF8(err.Error(), "\uFFFD"),
+			ProblemCode: string(cmp.Or(reasoncode.FromError(err), reasoncode.AssignmentRejected)),
 		})
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -392,6 +393,7 @@ func decodeRow(row store.Account) (*accountEntry, error) {
 		if err := lenient.Unmarshal([]byte(row.ClusterInfoJSON), a.Facts); err != nil {
 			return nil, err
 		}
+		legacy.CompleteFacts(a.Facts)
 	}
 	if row.LastSeenAt > 0 {
 		a.LastSeen = time.UnixMilli(row.LastSeenAt)

@@ -93,15 +93,14 @@ func accountFindings(a *adminv1.Account) []*adminv1.Finding {
 	return findings
 }
 
-// accountCause returns a key that is equal for accounts whose first finding has the same fix. The text of a finding
+// accountCause returns a key that is equal for accounts whose first finding has the same cause. The text of a finding
 // is no such key, because it can name the agent or the API server.
 func accountCause(a *adminv1.Account) string {
 	key := a.GetState()
 	if accounthealth.ForAccount(a) == accounthealth.Frozen {
 		key = a.GetFreeze().GetReason() + a.GetFreeze().GetUntil().AsTime().String()
 	} else if findings := ownFindings(a); len(findings) > 0 {
-		fix, _, _ := strings.Cut(findings[0].GetFix(), `"fairlead `) // A command can contain the account's name.
-		key += findings[0].GetCheck() + fix
+		key += findings[0].GetCheck() + findings[0].GetReasonCode()
 	}
 	sum := sha256.Sum256([]byte(key))
 	return hex.EncodeToString(sum[:4])

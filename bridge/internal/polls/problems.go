@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // maxNamedAccounts limits the accounts that a problem names.
@@ -28,6 +29,7 @@ type Problem struct {
 	// Summary has no account names or errors, so it can be shown without authentication.
 	Summary   string
 	Text, Fix string
+	Code      reasoncode.Code
 }
 
 // String returns the text and the fix.
@@ -88,22 +90,24 @@ func (t *Tracker) Problems() []Problem { return t.ProblemsOf(func(string) bool {
 // ProblemsOf is like Problems, but considers only the accounts that includes accepts.
 func (t *Tracker) ProblemsOf(includes func(account string) bool) (list []Problem) {
 	s := t.snapshot()
-	add := func(accounts affectedAccounts, text, fix string) {
+	add := func(accounts affectedAccounts, code reasoncode.Code, text, fix string) {
 		maps.DeleteFunc(accounts, func(name, _ string) bool { return !includes(name) })
 		if len(accounts) > 0 {
 			list = append(list, Problem{Summary: text + " " + accounts.count(), Text: text + " " + accounts.String(),
-				Fix: fix})
+				Fix: fix, Code: code})
 		}
 	}
-	add(s.failed, "Spinnaker's views are outdated because polls fail for", failedFix)
-	add(s.denied, "Spinnaker's views are incomplete because polls are denied for", deniedFix)
+	add(s.failed, reasoncode.PollsFailed, "Spinnaker's views are outdated because polls fail for", failedFix)
+	add(s.denied, reasoncode.PollsDenied, "Spinnaker's views are incomplete because polls are denied for", deniedFix)
 	if len(s.unreachablePeers) > 0 {
-		add(s.missing, "Spinnaker's views may be outdated: this bridge cannot reach all other bridges, and in ten "+
-			"minutes has seen no poll of",
+		add(s.missing, reasoncode.PollsMissing,
+			"Spinnaker's views may be outdated: this bridge cannot reach all other bridges, and in ten "+
+				"minutes has seen no poll of",
 			"check peers.address and the network path to "+strings.Join(s.unreachablePeers, ", "))
 		return list
 	}
-	add(s.missing, "Spinnaker's views are outdated because in ten minutes Clouddriver has not polled", missingFix)
+	add(s.missing, reasoncode.PollsMissing,
+		"Spinnaker's views are outdated because in ten minutes Clouddriver has not polled", missingFix)
 	return list
 }
 
@@ -113,6 +117,7 @@ type AccountProblem struct {
 	Text, Fix string
 	// IsOutdated is false for a denial, which leaves the other views current.
 	IsOutdated bool
+	Code       reasoncode.Code
 }
 
 // AccountProblem returns the worst problem with an account's polls through any bridge.
@@ -122,11 +127,14 @@ func (t *Tracker) AccountProblem(account string) AccountProblem {
 	since, isExpected := t.waitingSince[account]
 	switch worst := t.results[account].worst(); {
 	case worst.outcome == Failed:
-		return AccountProblem{"Spinnaker's views are outdated because polls fail: " + worst.reason, failedFix, true}
+		return AccountProblem{"Spinnaker's views are outdated because polls fail: " + worst.reason, failedFix, true,
+			reasoncode.PollsFailed}
 	case isExpected && time.Since(since) > maxPollAge:
-		return AccountProblem{"this bridge has seen no poll of the account in ten minutes", missingFix, true}
+		return AccountProblem{"this bridge has seen no poll of the account in ten minutes", missingFix, true,
+			reasoncode.PollsMissing}
 	case worst.outcome == Denied:
-		return AccountProblem{"Spinnaker's views are incomplete because polls are denied: " + worst.reason, deniedFix, false}
+		return AccountProblem{"Spinnaker's views are incomplete because polls are denied: " + worst.reason, deniedFix,
+			false, reasoncode.PollsDenied}
 	}
 	return AccountProblem{}
 }

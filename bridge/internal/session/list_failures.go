@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -15,18 +16,20 @@ import (
 
 // reportedHealth is the part of an account's cluster info that depends on the state of one replica's watches.
 type reportedHealth struct {
-	problem      string
-	listFailures []*linkv1.ListFailure
+	problem, problemCode string
+	listFailures         []*linkv1.ListFailure
 }
 
 // queueClusterInfo queues a write of an account's cluster info, which replaces any write that has not started.
 func (sess *session) queueClusterInfo(f *linkv1.Facts) {
+	legacy.CompleteFacts(f)
 	account := f.GetAccount()
 	if _, busy := sess.pendingClusterInfo[account]; !busy {
 		sess.pendingActions = append(sess.pendingActions, link.StoreFacts{Facts: f})
 	}
 	sess.pendingClusterInfo[account] = f
-	sess.reportedHealth[account] = reportedHealth{problem: f.GetProblem(), listFailures: f.GetListFailures()}
+	sess.reportedHealth[account] = reportedHealth{problem: f.GetProblem(), problemCode: f.GetProblemCode(),
+		listFailures: f.GetListFailures()}
 }
 
 // restoreListFailures stores the list failures that this session reported for account, if another replica's report has
@@ -42,7 +45,7 @@ func (sess *session) restoreListFailures(account string) {
 		return
 	}
 	f := proto.CloneOf(stored.Facts)
-	f.Problem, f.ListFailures = reported.problem, reported.listFailures
+	f.Problem, f.ProblemCode, f.ListFailures = reported.problem, reported.problemCode, reported.listFailures
 	sess.queueClusterInfo(f)
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // AssignmentResult is a row of fairlead_answer: an agent's response to the assignment of a dynamic account. Problem is
@@ -15,6 +17,7 @@ type AssignmentResult struct {
 	Revision           uint64
 	Attempt            int
 	ErrorMessage       string
+	ErrorCode          reasoncode.Code
 }
 
 // PutAssignmentResults stores the latest assignment results, replacing earlier ones.
@@ -23,13 +26,14 @@ func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResul
 	for part := range slices.Chunk(list, maxStatementRows) {
 		var args []any
 		for _, r := range part {
-			args = append(args, r.Account, r.SessionID, r.Revision, r.Attempt, r.ErrorMessage)
+			args = append(args, r.Account, r.SessionID, r.Revision, r.Attempt, r.ErrorMessage,
+				encodeReasonCode(r.ErrorCode, r.ErrorMessage))
 		}
 		if _, err := s.db.ExecContext(ctx,
-			s.pick("REPLACE", "INSERT")+` INTO fairlead_answer (account, session, revision, attempt, problem, at) VALUES `+
-				strings.Repeat(`, (?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:]+
+			s.pick("REPLACE", "INSERT")+` INTO fairlead_answer (account, session, revision, attempt, problem, problem_code, at) VALUES `+
+				strings.Repeat(`, (?, ?, ?, ?, ?, ?, `+nowExpression+`)`, len(part))[2:]+
 				s.pick("", ` ON CONFLICT (account, session) DO UPDATE SET revision = excluded.revision,
- attempt = excluded.attempt, problem = excluded.problem, at = excluded.at`), args...); err != nil {
+ attempt = excluded.attempt, problem = excluded.problem, problem_code = excluded.problem_code, at = excluded.at`), args...); err != nil {
 			return fmt.Errorf("cannot store agent responses: %w", err)
 		}
 	}
@@ -41,10 +45,12 @@ func (s *Store) PutAssignmentResults(ctx context.Context, list []AssignmentResul
 func (s *Store) AssignmentResults(ctx context.Context, since int64) ([]AssignmentResult, error) {
 	var list []AssignmentResult
 	err := s.eachRow(ctx,
-		`SELECT account, session, revision, attempt, problem FROM fairlead_answer WHERE at >= ? ORDER BY at`,
+		`SELECT account, session, revision, attempt, problem, problem_code FROM fairlead_answer WHERE at >= ? ORDER BY at`,
 		[]any{max(0, since)}, func(rows *sql.Rows) error {
 			var r AssignmentResult
-			err := rows.Scan(&r.Account, &r.SessionID, &r.Revision, &r.Attempt, &r.ErrorMessage)
+			var code sql.NullString
+			err := rows.Scan(&r.Account, &r.SessionID, &r.Revision, &r.Attempt, &r.ErrorMessage, &code)
+			r.ErrorCode = decodeReasonCode(code, r.ErrorMessage)
 			list = append(list, r)
 			return err
 		})

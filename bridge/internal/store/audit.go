@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // AuditEntry is a row of fairlead_audit. The field names are JSON keys in support bundles.
@@ -12,14 +14,19 @@ type AuditEntry struct {
 	// At is when the entry was added, in Unix milliseconds by the database's clock.
 	At                                                           int64
 	Actor, Role, Remote, Bridge, Action, Target, Detail, Outcome string
+	// OutcomeCode and the following fields are empty if a bridge of 0.3.0 or earlier recorded the entry.
+	OutcomeCode    reasoncode.Code
+	DryRun, NoWait bool
+	RolloutID      string
 }
 
 // AddAuditEntry appends an entry to the audit log. The database assigns its ID and time.
 func (s *Store) AddAuditEntry(ctx context.Context, a AuditEntry) error {
 	_, err := s.db.ExecContext(ctx,
-		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome) VALUES (`+nowExpression+
-			`, ?, ?, ?, ?, ?, ?, ?, ?)`,
-		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome)
+		`INSERT INTO fairlead_audit (at, actor, role, remote, bridge, action, target, detail, outcome, outcome_code, dry_run,
+ no_wait, rollout_id) VALUES (`+nowExpression+`, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		a.Actor, a.Role, a.Remote, a.Bridge, a.Action, a.Target, a.Detail, a.Outcome, string(a.OutcomeCode), a.DryRun,
+		a.NoWait, a.RolloutID)
 	if err != nil {
 		return fmt.Errorf("cannot store audit entry: %w", err)
 	}
@@ -52,8 +59,9 @@ func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, 
 	if f.MaxAge > 0 {
 		conditions, args = conditions+" AND at >= "+nowExpression+" - ?", append(args, f.MaxAge.Milliseconds())
 	}
-	rows, err := s.db.QueryContext(ctx, `SELECT id, at, actor, role, remote, bridge, action, target, detail, outcome FROM fairlead_audit
- WHERE `+conditions+` ORDER BY id DESC LIMIT ?`, append(args, f.Limit)...)
+	rows, err := s.db.QueryContext(ctx, `SELECT id, at, actor, role, remote, bridge, action, target, detail, outcome,
+ COALESCE(outcome_code, ''), COALESCE(dry_run, FALSE), COALESCE(no_wait, FALSE), COALESCE(rollout_id, '')
+ FROM fairlead_audit WHERE `+conditions+` ORDER BY id DESC LIMIT ?`, append(args, f.Limit)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list audit entries: %w", err)
 	}
@@ -62,7 +70,7 @@ func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, 
 	for rows.Next() {
 		var a AuditEntry
 		if err := rows.Scan(&a.ID, &a.At, &a.Actor, &a.Role, &a.Remote, &a.Bridge, &a.Action, &a.Target, &a.Detail,
-			&a.Outcome); err != nil {
+			&a.Outcome, &a.OutcomeCode, &a.DryRun, &a.NoWait, &a.RolloutID); err != nil {
 			return nil, err
 		}
 		list = append(list, a)

@@ -25,6 +25,8 @@ type Diagnostics struct {
 	// Denied lists the privileges that the database user lacks, as GRANT names them. On PostgreSQL, each also names
 	// an object.
 	Denied []string
+	// DeniedWithoutCache is like Denied, but ignores Clouddriver's cache tables.
+	DeniedWithoutCache []string `json:"-"`
 	// Templates is the reason that cache tables cannot be created yet, or nil if they can.
 	Templates error
 	// Ahead is how far the server's clock is ahead of this host's clock, and Within is the uncertainty of that
@@ -65,7 +67,10 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnostics, error) {
 	e.ReadOnly = isVariableEnabled(readOnly) || isVariableEnabled(innodbReadOnly)
 	var err error
 	if !e.ReadOnly {
-		if e.Denied, err = s.missingPrivileges(ctx); err != nil {
+		if e.Denied, err = s.missingPrivileges(ctx, true); err != nil {
+			return e, err
+		}
+		if e.DeniedWithoutCache, err = s.missingPrivileges(ctx, false); err != nil {
 			return e, err
 		}
 	}
@@ -121,9 +126,10 @@ const (
 )
 
 // missingPrivileges returns the privileges that the database user lacks, using the cached result if it is recent.
-func (s *Store) missingPrivileges(ctx context.Context) ([]string, error) {
+// includeCache adds those on Clouddriver's cache tables, which only PostgreSQL checks separately.
+func (s *Store) missingPrivileges(ctx context.Context, includeCache bool) ([]string, error) {
 	if s.isPostgres() {
-		return collectStrings(s.db.QueryContext(ctx, postgresMissingPrivilegesSQL))
+		return collectStrings(s.db.QueryContext(ctx, postgresMissingPrivilegesSQL, includeCache))
 	}
 	select {
 	case s.privilegeCache.lock <- struct{}{}:

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // DynamicAccount is a row of fairlead_dynamic without its kubeconfig. Times are Unix milliseconds, by the database's
@@ -25,6 +27,8 @@ type DynamicAccount struct {
 	FailedPlacements                 []string
 	Reason                           string
 	DueAt, CreatedAt, StateChangedAt int64
+	// ReasonCode is the code of Reason. It is empty if an older bridge wrote Reason.
+	ReasonCode reasoncode.Code
 	// PreviousRevision is the revision that agents served before the last change. It is 0 if there is no such revision,
 	// and is reset to 0 once an agent serves the current revision.
 	//
@@ -87,7 +91,7 @@ func (s *Store) DynamicAccountsDigest(ctx context.Context) (digest string, err e
 	return digest, nil
 }
 
-const dynamicColumns = "name, state, zone, place, agent, source, origin, labels, definition, revision, version, attempt, failures, tried, reason, due, created, changed, former"
+const dynamicColumns = "name, state, zone, place, agent, source, origin, labels, definition, revision, version, attempt, failures, tried, reason, due, created, changed, former, reason_code"
 
 // DynamicAccounts returns the dynamic accounts with the given names, sorted by name. The query uses the primary key.
 func (s *Store) DynamicAccounts(ctx context.Context, names []string) ([]DynamicAccount, error) {
@@ -110,11 +114,13 @@ func (s *Store) DynamicAccounts(ctx context.Context, names []string) ([]DynamicA
 func scanDynamicAccount(row interface{ Scan(...any) error }) (DynamicAccount, error) {
 	var d DynamicAccount
 	var labels, failedPlacements string
+	var code sql.NullString
 	if err := row.Scan(&d.Name, &d.State, &d.Zone, &d.Placement, &d.Agent, &d.Source, &d.ImportedFrom, &labels,
 		&d.Definition, &d.Revision, &d.Version, &d.Attempt, &d.FailureCount, &failedPlacements, &d.Reason,
-		&d.DueAt, &d.CreatedAt, &d.StateChangedAt, &d.PreviousRevision); err != nil {
+		&d.DueAt, &d.CreatedAt, &d.StateChangedAt, &d.PreviousRevision, &code); err != nil {
 		return d, err
 	}
+	d.ReasonCode = decodeReasonCode(code, d.Reason)
 	return d, errors.Join(json.Unmarshal([]byte(labels), &d.Labels), json.Unmarshal([]byte(failedPlacements),
 		&d.FailedPlacements))
 }
@@ -218,9 +224,10 @@ func (s *Store) UpdateDynamicAccount(ctx context.Context, d DynamicAccount, encr
 	if err != nil {
 		return false, err
 	}
-	set := `state = ?, zone = ?, place = ?, agent = ?, source = ?, origin = ?, labels = ?, definition = ?, revision = ?, version = version + 1, attempt = ?, failures = ?, tried = ?, reason = ?, former = ?, due = ` + dueAtExpression
+	set := `state = ?, zone = ?, place = ?, agent = ?, source = ?, origin = ?, labels = ?, definition = ?, revision = ?, version = version + 1, attempt = ?, failures = ?, tried = ?, reason = ?, reason_code = ?, former = ?, due = ` + dueAtExpression
 	args := []any{d.State, d.Zone, d.Placement, d.Agent, d.Source, d.ImportedFrom, labels, d.Definition, d.Revision,
-		d.Attempt, d.FailureCount, failedPlacements, d.Reason, d.PreviousRevision, dueInMillis, dueInMillis}
+		d.Attempt, d.FailureCount, failedPlacements, d.Reason, encodeReasonCode(d.ReasonCode, d.Reason),
+		d.PreviousRevision, dueInMillis, dueInMillis}
 	if stateChanged {
 		set += `, changed = ` + nowExpression
 	}

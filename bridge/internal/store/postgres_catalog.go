@@ -14,10 +14,10 @@ import (
 const postgresMaxMessageBytes = 1 << 30
 
 // postgresMissingPrivilegesSQL lists what the user may not do with the schema and with the tables in it. Migrations
-// alter the fairlead_* tables, which only an owner can do.
+// alter the fairlead_* tables, which only an owner can do. The parameter includes Clouddriver's cache tables.
 const postgresMissingPrivilegesSQL = `WITH t AS (SELECT oid, relname, relowner FROM pg_class
  WHERE relkind = 'r' AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema())
- AND (relname LIKE 'cats\_v1\_%' OR relname LIKE 'fairlead\_%'))
+ AND (? AND relname LIKE 'cats\_v1\_%' OR relname LIKE 'fairlead\_%'))
  SELECT 'CREATE on the schema ' || current_schema() WHERE NOT has_schema_privilege(current_schema(), 'CREATE')
  UNION ALL SELECT 'ownership of ' || MIN(relname::text) || ' (its owner is ' || pg_get_userbyid(relowner) || ')' FROM t
  WHERE relname LIKE 'fairlead%' AND NOT pg_has_role(relowner, 'USAGE') GROUP BY relowner

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -69,8 +68,7 @@ func (s *Store) MigrationBlocker(ctx context.Context) (problem, fix string, err 
 		if problem, fix, found := SplitFix(layout.checkMigration()); found {
 			return strings.TrimPrefix(problem, ErrNoTable.Error()+": "), fix, nil
 		}
-		missing, err := s.missingPrivileges(ctx)
-		missing = slices.DeleteFunc(missing, func(p string) bool { return strings.Contains(p, " on cats_v1_") })
+		missing, err := s.missingPrivileges(ctx, false)
 		if err != nil || len(missing) == 0 {
 			return "", "", err
 		}

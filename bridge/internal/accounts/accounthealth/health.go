@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -64,9 +66,9 @@ func ForAccount(a *adminv1.Account) Health {
 		}
 		return Healthy
 	case "paused":
-		// A problem that names the Armory Scale Agent is only the reason for the pause, so it does not degrade the
-		// account.
-		if a.GetProblem() != "" && !strings.HasPrefix(a.GetProblem(), "the Armory Scale Agent ") {
+		// ServedByArmory is only the reason for the pause, so it does not degrade the account.
+		code := legacy.ProblemCode(a.GetProblemCode(), a.GetProblem())
+		if code != "" && code != reasoncode.ServedByArmory {
 			return Degraded
 		}
 		return Paused

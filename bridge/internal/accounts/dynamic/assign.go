@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -62,7 +64,7 @@ func (s *Service) OnAccountsDeclared(info Session, declared []*linkv1.Account) {
 		if result, ok := s.assignmentResults[d.GetName()][info.ID]; ok && result.ErrorMessage != "" &&
 			result.Revision == d.GetDynamic() {
 			// The agent now serves the account, so clear its rejection.
-			s.recordAssignmentResult(sess, s.rows[d.GetName()], "")
+			s.recordAssignmentResult(sess, s.rows[d.GetName()], "", "")
 		}
 	}
 	s.mu.Unlock()
@@ -79,7 +81,8 @@ func (s *Service) OnSessionClosed(session string) {
 
 // OnAssignmentFailed records an agent's report that it cannot serve an assigned account.
 func (s *Service) OnAssignmentFailed(session string, result *linkv1.Assigned) {
-	s.recordRejection(session, result.GetAccount(), result.GetRevision(), result.GetProblem())
+	s.recordRejection(session, result.GetAccount(), result.GetRevision(),
+		legacy.ProblemCode(result.GetProblemCode(), result.GetProblem()), result.GetProblem())
 }
 
 // OnAccountRejected records that the registry rejected an agent's declaration of an account.
@@ -92,7 +95,7 @@ func (s *Service) OnAccountRejected(session, account, reason string) {
 	}
 	s.mu.Unlock()
 	if revision != 0 {
-		s.recordRejection(session, account, revision, reason)
+		s.recordRejection(session, account, revision, reasoncode.AssignmentRejected, reason)
 	}
 }
 
@@ -103,7 +106,7 @@ const (
 	maxResendDelay = time.Minute
 )
 
-func (s *Service) recordRejection(session, name string, revision uint64, problem string) {
+func (s *Service) recordRejection(session, name string, revision uint64, code reasoncode.Code, problem string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sess, row := s.sessions[session], s.rows[name]
@@ -115,13 +118,14 @@ func (s *Service) recordRejection(session, name string, revision uint64, problem
 		sent.resendAt = time.Now().Add(min(retryDelay(sent.rejectionCount), maxResendDelay))
 		sess.sentAssignments[name] = sent
 	}
-	s.recordAssignmentResult(sess, row, truncate.Text(problem, maxProblemLength))
+	s.recordAssignmentResult(sess, row, code, truncate.Text(problem, maxProblemLength))
 	s.triggerReconcile()
 }
 
 // recordAssignmentResult records an agent's result for the current attempt, and queues it for the other bridges. An
 // empty problem clears an earlier rejection. The caller must hold s.mu.
-func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAccount, problem string) {
+func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAccount, code reasoncode.Code,
+	problem string) {
 	previous := s.assignmentResults[row.Name][sess.ID]
 	result := store.AssignmentResult{
 		Account:      row.Name,
@@ -129,6 +133,7 @@ func (s *Service) recordAssignmentResult(sess *sessionState, row store.DynamicAc
 		Revision:     row.Revision,
 		Attempt:      row.Attempt,
 		ErrorMessage: problem,
+		ErrorCode:    code,
 	}
 	if result == previous {
 		return
@@ -300,7 +305,7 @@ func (s *Service) sendAssignment(name string, revision uint64, kubeconfig []byte
 			reason = "cannot decrypt the kubeconfig"
 		}
 		if reason != "" {
-			s.recordAssignmentResult(sess, row, reason)
+			s.recordAssignmentResult(sess, row, reasoncode.AssignmentRejected, reason)
 			s.triggerReconcile()
 			continue
 		}

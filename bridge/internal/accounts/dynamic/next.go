@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -30,6 +31,7 @@ type Observation struct {
 	// RejectionReason explains why the agents that the account is assigned to rejected the current attempt. It is ""
 	// until all of those agents have rejected the attempt.
 	RejectionReason string
+	RejectionCode   reasoncode.Code
 	// Released is true if the account was handed back to Clouddriver's built-in provider.
 	Released bool
 	// DisconnectedFor is how long no agent has served the account.
@@ -63,12 +65,14 @@ func NextEvent(a Account, obs Observation) (Event, bool) {
 			return Event{Kind: AccountServed, Agent: obs.DeclaringAgent, Revision: obs.DeclaredRevision}, true
 		}
 	}
+	rejected := Event{Kind: AssignmentRejected, Reason: obs.RejectionReason, ReasonCode: obs.RejectionCode,
+		Revision: a.Revision}
 	switch a.State {
 	case ToMigrate:
 		return choosePlacement(a, obs)
 	case Activating:
 		if obs.RejectionReason != "" {
-			return Event{Kind: AssignmentRejected, Reason: obs.RejectionReason, Revision: a.Revision}, true
+			return rejected, true
 		}
 	case Orphaned:
 		if obs.Connected && a.PreviousRevision != 0 && obs.DeclaredRevision == a.PreviousRevision {
@@ -79,10 +83,10 @@ func NextEvent(a Account, obs Observation) (Event, bool) {
 			!slices.ContainsFunc(obs.Agents, func(agent store.Agent) bool {
 				return agent.Placement == a.Placement
 			})
-		releaseChanged := obs.Released != strings.HasPrefix(a.Reason, releasedReasonPrefix)
-		if reason := orphanedReason(a, obs); (obs.RejectionReason != "" || needsReason || releaseChanged) &&
+		releaseChanged := obs.Released != (a.ReasonCode == reasoncode.Released)
+		if code, reason := orphanedReason(a, obs); (obs.RejectionReason != "" || needsReason || releaseChanged) &&
 			a.Reason != reason {
-			return Event{Kind: AssignmentRejected, Reason: reason, Revision: a.Revision}, true
+			return Event{Kind: AssignmentRejected, Reason: reason, ReasonCode: code, Revision: a.Revision}, true
 		}
 		if !obs.TimerExpired {
 			return Event{}, false
@@ -90,17 +94,18 @@ func NextEvent(a Account, obs Observation) (Event, bool) {
 		a.FailedPlacements = []string{a.Placement}
 		e, _ := choosePlacement(a, obs)
 		if e.Kind == NoEligibleAgent {
-			e.Reason = cmp.Or(a.Reason, e.Reason)
+			e.Reason, e.ReasonCode = cmp.Or(a.Reason, e.Reason), cmp.Or(a.ReasonCode, e.ReasonCode)
 		}
 		return e, true
 	case Active:
 		switch {
 		case obs.Connected && obs.RejectionReason != "" && obs.DeclaredRevision != a.Revision:
-			return Event{Kind: AssignmentRejected, Reason: obs.RejectionReason, Revision: a.Revision}, true
+			return rejected, true
 		case obs.Connected || obs.DisconnectedFor < AgentReconnectTimeout:
 			return Event{}, false
 		}
-		return Event{Kind: AgentsLost, Reason: orphanedReason(a, obs)}, true
+		code, reason := orphanedReason(a, obs)
+		return Event{Kind: AgentsLost, Reason: reason, ReasonCode: code}, true
 	}
 	return Event{Kind: TimerExpired}, obs.TimerExpired && transitions[a.State][TimerExpired].nextState != ""
 }
@@ -134,19 +139,18 @@ func isServedByOtherPlacement(a Account, obs Observation) bool {
 		})
 }
 
-// releasedReasonPrefix is the start of Account.Reason for an account that was handed back to Clouddriver's built-in
-// provider.
-const releasedReasonPrefix = "it was released to Clouddriver's own polling"
-
 // orphanedReason returns the reason why no agent serves an account that Clouddriver lists.
-func orphanedReason(a Account, obs Observation) string {
+func orphanedReason(a Account, obs Observation) (reasoncode.Code, string) {
 	if obs.Released {
-		return fmt.Sprintf(`%s; run "fairlead account resume %s" to return it to its agent`, releasedReasonPrefix, shell.Quote(a.Name))
+		return reasoncode.Released, fmt.Sprintf("it was released to Clouddriver's own polling; "+
+			`run "fairlead account resume %s" to return it to its agent`, shell.Quote(a.Name))
 	}
 	if obs.RejectionReason != "" {
-		return "no agent serves the account, so operations fail (cached resources are kept): " + obs.RejectionReason
+		return obs.RejectionCode,
+			"no agent serves the account, so operations fail (cached resources are kept): " + obs.RejectionReason
 	}
-	return fmt.Sprintf("no agent is connected for %s; cached resources are kept, but operations fail until an agent reconnects",
+	return reasoncode.Disconnected, fmt.Sprintf(
+		"no agent is connected for %s; cached resources are kept, but operations fail until an agent reconnects",
 		a.Placement)
 }
 
@@ -179,7 +183,7 @@ func choosePlacement(a Account, obs Observation) (Event, bool) {
 	}
 	e := Event{Kind: NoEligibleAgent}
 	if len(a.FailedPlacements) == 0 {
-		e.Reason = noAgentReason(a, obs.Agents)
+		e.Reason, e.ReasonCode = noAgentReason(a, obs.Agents), reasoncode.NoEligibleAgent
 	}
 	return e, true
 }

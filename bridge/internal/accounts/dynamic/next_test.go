@@ -118,7 +118,7 @@ func TestNext_ReportsReleaseInsteadOfDisconnect(t *testing.T) {
 		!strings.Contains(e.Reason, "account resume prod") {
 		t.Errorf("%+v", e)
 	}
-	a.State, a.Reason = Orphaned, e.Reason
+	a.State, a.Reason, a.ReasonCode = Orphaned, e.Reason, e.ReasonCode
 	if e, ok := NextEvent(a, released); ok {
 		t.Errorf("unexpected repeated event: %+v", e)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // withdrawTimeout is how long agents have to stop serving an account before it is removed anyway.
@@ -35,7 +36,8 @@ func (s *Service) startRemoval(ctx context.Context, row store.DynamicAccount) {
 		if ctx.Err() == nil {
 			e := Event{Kind: RemovalCompleted}
 			if err != nil {
-				e = Event{Kind: RemovalFailed, Reason: "failed to remove the account from Clouddriver: " + err.Error()}
+				e = Event{Kind: RemovalFailed, ReasonCode: reasoncode.RemovalFailed,
+					Reason: "failed to remove the account from Clouddriver: " + err.Error()}
 			}
 			if err := s.applyWithRetry(ctx, row.Name, e); err != nil {
 				s.opts.Log.Warn("failed to remove dynamic account from Clouddriver; will retry", "account", row.Name, "error", err)

@@ -1,6 +1,7 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -11,8 +12,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -209,7 +212,7 @@ func (s *Service) refresh(ctx context.Context) error {
 		}
 	}
 	s.mu.Unlock()
-	rows, err := s.opts.Store.DynamicAccounts(ctx, updated)
+	rows, err := s.readRows(ctx, updated)
 	if err != nil {
 		return err
 	}
@@ -401,8 +404,9 @@ func (s *Service) countAccountsByPlacement() map[string]int {
 
 // observe returns the Observation for an account. The caller must hold s.mu.
 func (s *Service) observe(row store.DynamicAccount, now time.Time) Observation {
-	obs := Observation{Agents: s.agents, RejectionReason: s.rejectionReason(row), TimerExpired: row.DueAt > 0 &&
+	obs := Observation{Agents: s.agents, TimerExpired: row.DueAt > 0 &&
 		now.UnixMilli()+s.clockOffsetMillis >= row.DueAt}
+	obs.RejectionCode, obs.RejectionReason = s.rejectionReason(row)
 	if registered, exists := s.opts.Registry.Get(row.Name); exists {
 		obs.Connected, obs.DeclaredRevision, obs.DeclaringAgent = registered.IsConnected(),
 			registered.Declaration.GetDynamic(), registered.DeclaringAgent
@@ -421,22 +425,22 @@ func (s *Service) observe(row store.DynamicAccount, now time.Time) Observation {
 
 // rejectionReason joins the errors from the agents of an account's placement. It returns "" until all of them have
 // rejected the current attempt. The caller must hold s.mu.
-func (s *Service) rejectionReason(row store.DynamicAccount) string {
+func (s *Service) rejectionReason(row store.DynamicAccount) (code reasoncode.Code, reason string) {
 	if len(s.assignmentResults[row.Name]) == 0 {
-		return ""
+		return "", ""
 	}
-	var reason string
 	for _, agent := range s.agents {
 		if agent.Placement != row.Placement || !isEligible(accountFromRow(row), agent) {
 			continue
 		}
 		result := s.assignmentResults[row.Name][agent.SessionID]
 		if result.ErrorMessage == "" || result.Revision != row.Revision || result.Attempt != row.Attempt {
-			return ""
+			return "", ""
 		}
+		code = cmp.Or(code, legacy.ProblemCode(result.ErrorCode, result.ErrorMessage))
 		reason = appendReason(reason, agent.Name+": "+result.ErrorMessage)
 	}
-	return truncate.Text(reason, maxRejectionLength)
+	return code, truncate.Text(reason, maxRejectionLength)
 }
 
 const (

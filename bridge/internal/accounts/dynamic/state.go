@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // State is the lifecycle state of a dynamic account. The names match those of the Armory Scale Agent.
@@ -97,7 +99,8 @@ type Event struct {
 	// Agent is the name of the agent that declared the account in an AccountServed event.
 	Agent string
 	// Reason is a human-readable explanation in a NoEligibleAgent, AssignmentRejected or RemovalFailed event.
-	Reason string
+	Reason     string
+	ReasonCode reasoncode.Code
 	// Revision is the revision that an AccountServed or AssignmentRejected event refers to. Events for outdated
 	// revisions are ignored.
 	//
@@ -124,6 +127,8 @@ type Account struct {
 	FailedPlacements []string
 	// Reason explains why the account is not in its desired state. It is "" if there is no problem.
 	Reason string
+	// ReasonCode is the code of the first problem in Reason.
+	ReasonCode reasoncode.Code
 }
 
 // These are the state machine's timeouts and delays. They do not need to be configurable, because tests send
@@ -190,7 +195,7 @@ func Step(a Account, e Event) (StepResult, error) {
 func equalAccounts(a, b Account) bool {
 	return a.State == b.State && a.Placement == b.Placement && a.Agent == b.Agent && a.Revision == b.Revision &&
 		a.PreviousRevision == b.PreviousRevision && a.Attempt == b.Attempt && a.FailureCount == b.FailureCount &&
-		a.Reason == b.Reason && slices.Equal(a.FailedPlacements, b.FailedPlacements)
+		a.Reason == b.Reason && a.ReasonCode == b.ReasonCode && slices.Equal(a.FailedPlacements, b.FailedPlacements)
 }
 
 // retryDelay returns the backoff delay after the given number of consecutive failures.

@@ -1,9 +1,12 @@
 package dynamic
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // transition is the effect of an event in one state. The zero value ignores the event.
@@ -176,7 +179,7 @@ func retryDeletion(*Account, Event) time.Duration { return 0 }
 
 // startActivation clears earlier failures, so that all placements are tried.
 func startActivation(a *Account, _ Event) time.Duration {
-	a.FailureCount, a.FailedPlacements, a.Reason = 0, nil, ""
+	a.FailureCount, a.FailedPlacements, a.Reason, a.ReasonCode = 0, nil, "", ""
 	return 0
 }
 
@@ -185,7 +188,7 @@ func startActivation(a *Account, _ Event) time.Duration {
 func bumpRevision(due time.Duration) func(*Account, Event) time.Duration {
 	return func(a *Account, e Event) time.Duration {
 		a.Revision = max(a.Revision+1, e.Revision)
-		a.FailureCount, a.FailedPlacements, a.Reason = 0, nil, ""
+		a.FailureCount, a.FailedPlacements, a.Reason, a.ReasonCode = 0, nil, "", ""
 		return due
 	}
 }
@@ -212,7 +215,7 @@ func assignPlacement(a *Account, e Event) time.Duration {
 }
 
 func markServed(a *Account, e Event) time.Duration {
-	a.Agent, a.FailureCount, a.FailedPlacements, a.Reason = e.Agent, 0, nil, ""
+	a.Agent, a.FailureCount, a.FailedPlacements, a.Reason, a.ReasonCode = e.Agent, 0, nil, "", ""
 	if e.Revision == a.Revision {
 		a.PreviousRevision = 0
 	}
@@ -222,38 +225,40 @@ func markServed(a *Account, e Event) time.Duration {
 // failPlacement marks the current placement as failed, so that another one is tried immediately.
 func failPlacement(a *Account, e Event) time.Duration {
 	a.FailedPlacements = append(a.FailedPlacements, a.Placement)
-	a.Reason = appendReason(a.Reason, e.Reason)
+	a.Reason, a.ReasonCode = appendReason(a.Reason, e.Reason), cmp.Or(a.ReasonCode, e.ReasonCode)
 	return 0
 }
 
 func timeOutPlacement(a *Account, _ Event) time.Duration {
-	return failPlacement(a, Event{Reason: fmt.Sprintf("%s: no agent accepted the account within %s", a.Placement, ActivationTimeout)})
+	return failPlacement(a, Event{ReasonCode: reasoncode.ActivationTimedOut,
+		Reason: fmt.Sprintf("%s: no agent accepted the account within %s", a.Placement, ActivationTimeout)})
 }
 
 // retryActivation clears the failed placements, so that all placements are tried again.
 func retryActivation(a *Account, _ Event) time.Duration {
 	a.FailedPlacements = nil
-	a.Reason = ""
+	a.Reason, a.ReasonCode = "", ""
 	return 0
 }
 
 func recordFailure(a *Account, e Event) time.Duration {
 	a.FailureCount++
 	if len(a.FailedPlacements) == 0 {
-		a.Reason = ""
+		a.Reason, a.ReasonCode = "", ""
 	}
-	a.Reason = appendReason(a.Reason, e.Reason)
+	a.Reason, a.ReasonCode = appendReason(a.Reason, e.Reason), cmp.Or(a.ReasonCode, e.ReasonCode)
 	return retryDelay(a.FailureCount)
 }
 
 // keepPreviousRevision records that the new revision was rejected and the previous one remains active.
 func keepPreviousRevision(a *Account, e Event) time.Duration {
 	a.Reason = "the last change was not applied, and the previous revision is still active: " + e.Reason
+	a.ReasonCode = e.ReasonCode
 	return noTimer
 }
 
 func markOrphaned(a *Account, e Event) time.Duration {
-	a.Reason = e.Reason
+	a.Reason, a.ReasonCode = e.Reason, e.ReasonCode
 	return OrphanTimeout
 }
 
@@ -261,7 +266,8 @@ func markOrphaned(a *Account, e Event) time.Duration {
 func claimRemoval(*Account, Event) time.Duration { return RemovalTimeout }
 
 func markInactive(a *Account, _ Event) time.Duration {
-	a.Placement, a.Agent, a.PreviousRevision, a.FailureCount, a.FailedPlacements, a.Reason = "", "", 0, 0, nil, ""
+	a.Placement, a.Agent, a.PreviousRevision, a.FailureCount, a.FailedPlacements = "", "", 0, 0, nil
+	a.Reason, a.ReasonCode = "", ""
 	return noTimer
 }
 

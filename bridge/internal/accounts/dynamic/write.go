@@ -1,13 +1,25 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
+
+// readRows reads accounts from the database, and adds the reason codes that older bridges do not write.
+func (s *Service) readRows(ctx context.Context, names []string) ([]store.DynamicAccount, error) {
+	rows, err := s.opts.Store.DynamicAccounts(ctx, names)
+	for i, row := range rows {
+		rows[i].ReasonCode = legacy.ProblemCode(row.ReasonCode, row.Reason)
+	}
+	return rows, err
+}
 
 // accountFromRow converts a row to the state machine's Account.
 func accountFromRow(row store.DynamicAccount) Account {
@@ -23,6 +35,7 @@ func accountFromRow(row store.DynamicAccount) Account {
 		FailureCount:     row.FailureCount,
 		FailedPlacements: row.FailedPlacements,
 		Reason:           row.Reason,
+		ReasonCode:       row.ReasonCode,
 	}
 }
 
@@ -30,8 +43,8 @@ func accountFromRow(row store.DynamicAccount) Account {
 func withAccountState(row store.DynamicAccount, a Account) store.DynamicAccount {
 	row.State, row.Placement, row.Agent, row.Revision, row.PreviousRevision = string(a.State), a.Placement, a.Agent,
 		a.Revision, a.PreviousRevision
-	row.Attempt, row.FailureCount, row.FailedPlacements, row.Reason = a.Attempt, a.FailureCount, a.FailedPlacements,
-		a.Reason
+	row.Attempt, row.FailureCount, row.FailedPlacements = a.Attempt, a.FailureCount, a.FailedPlacements
+	row.Reason, row.ReasonCode = a.Reason, a.ReasonCode
 	if runes := []rune(row.Reason); len(runes) > maxReasonLength {
 		row.Reason = string(runes[:maxReasonLength-1]) + "…"
 	}
@@ -120,17 +133,14 @@ func (s *Service) auditTransition(ctx context.Context, actorName string, kind Ev
 	if after.Placement != "" {
 		detail += " place=" + after.Placement
 	}
-	outcome := "ok"
-	if after.Reason != "" {
-		outcome = after.Reason
-	}
 	entry := store.AuditEntry{
-		Actor:   truncate.Text(actorName, 255),
-		Bridge:  truncate.Text(s.opts.BridgeName, 190),
-		Action:  "dynamic." + string(kind),
-		Target:  before.Name,
-		Detail:  truncate.Text(detail, 2048),
-		Outcome: truncate.Text(outcome, 1024),
+		Actor:       truncate.Text(actorName, 255),
+		Bridge:      truncate.Text(s.opts.BridgeName, 190),
+		Action:      "dynamic." + string(kind),
+		Target:      before.Name,
+		Detail:      truncate.Text(detail, 2048),
+		Outcome:     truncate.Text(cmp.Or(after.Reason, "ok"), 1024),
+		OutcomeCode: cmp.Or(after.ReasonCode, reasoncode.Succeeded),
 	}
 	if err := s.opts.Store.AddAuditEntry(ctx, entry); err != nil {
 		s.opts.Log.Warn("failed to write to the audit trail; the entry is recorded only in this log", "account", before.Name,

@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -105,16 +106,15 @@ func (l *AccountsHandler) ListAccounts(ctx context.Context,
 	for _, a := range list {
 		excludeFailingKinds(a)
 		if problem := l.pollProblem(a); problem.IsOutdated && a.GetProblem() == "" {
-			a.Problem = problem.Text
+			a.Problem, a.ProblemCode = problem.Text, string(problem.Code)
 		}
 		a.Freeze = l.ActiveFreeze(a.GetName())
 		a.Health = string(accounthealth.ForAccount(a))
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {
-		rejections := l.rejectionSet(ctx)
 		for _, a := range list {
-			a.Findings = l.findings(a, rejections[[2]string{a.GetName(), a.GetProblem()}])
+			a.Findings = l.findings(a)
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
@@ -159,6 +159,7 @@ func (l *AccountsHandler) withDynamicAccounts(list []*adminv1.Account) []*adminv
 		a.Labels = row.Labels
 		if a.GetProblem() == "" && row.Reason != "" {
 			a.Problem, a.Since = row.Reason, timestamppb.New(time.UnixMilli(row.StateChangedAt).UTC())
+			a.ProblemCode = string(row.ReasonCode)
 		}
 	}
 	return list
@@ -179,6 +180,7 @@ func (l *AccountsHandler) withRejectedAccounts(ctx context.Context, list []*admi
 		}
 		if a.GetProblem() == "" {
 			a.Problem, a.Since = r.String(), timestamppb.New(r.Since)
+			a.ProblemCode = string(reasoncode.DeclarationRejected)
 		}
 	}
 	return list
@@ -203,6 +205,7 @@ func (l *AccountsHandler) toProto(a accounts.Account) *adminv1.Account {
 		Agent:         a.DeclaringAgent,
 		ServerVersion: a.Facts.GetServerVersion(),
 		Problem:       a.Facts.GetProblem(),
+		ProblemCode:   a.Facts.GetProblemCode(),
 		Namespaces:    uint32(len(a.Facts.GetNamespaces())),
 		Labels:        a.Declaration.GetLabels(),
 	}
@@ -259,7 +262,7 @@ func (l *AccountsHandler) markPaused(list []*adminv1.Account) {
 		}
 		a.State, a.Since = "paused", timestamppb.New(since)
 		if _, isWaiting := waiting[a.GetName()]; isWaiting && a.GetProblem() == "" {
-			a.Problem = problemServedByArmory
+			a.Problem, a.ProblemCode = problemServedByArmory, string(reasoncode.ServedByArmory)
 		}
 	}
 }

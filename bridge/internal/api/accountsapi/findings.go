@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -30,8 +31,7 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 		return nil, accountNotFoundError(name)
 	}
 	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[index]}
-	response.Findings = l.findings(response.GetAccount(),
-		l.rejectionSet(ctx)[[2]string{name, response.GetAccount().GetProblem()}])
+	response.Findings = l.findings(response.GetAccount())
 	if f := response.GetAccount().GetFreeze(); f != nil {
 		// Add the freeze as a finding. ListAccounts omits it, because a freeze is intentional and needs no attention.
 		response.Findings = append(response.Findings, freezeFinding(f))
@@ -49,8 +49,9 @@ func (l *AccountsHandler) GetAccount(ctx context.Context,
 // freezeFinding returns the finding for a frozen account.
 func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	return &adminv1.Finding{
-		Check: "frozen",
-		Level: "warning",
+		Check:      "frozen",
+		ReasonCode: string(reasoncode.Frozen),
+		Level:      "warning",
 		Text: fmt.Sprintf("changes are rejected until %s (frozen by %s: %s)", f.GetUntil().AsTime().Format(time.RFC3339),
 			f.GetActor(), f.GetReason()),
 		Fix:   fmt.Sprintf("wait for the freeze to expire, or lift it with \"fairlead unfreeze %s\"", shell.Quote(f.GetPattern())),
@@ -58,32 +59,24 @@ func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	}
 }
 
-// rejectionSet returns a set with one key for each rejected account. The key is the account name and the text of the
-// rejection.
-func (l *AccountsHandler) rejectionSet(ctx context.Context) map[[2]string]bool {
-	texts := map[[2]string]bool{}
-	for _, r := range l.listRejections(ctx) {
-		texts[[2]string{r.Name, r.String()}] = true
-	}
-	return texts
-}
-
 // findings returns the result of accountFindings, and any problem with polls. During a CA rotation, it names the
 // rotation as the likely reason for a disconnected agent.
-func (l *AccountsHandler) findings(a *adminv1.Account, isRejected bool) []*adminv1.Finding {
-	list := accountFindings(a, l.AgentsAddress, isRejected)
+func (l *AccountsHandler) findings(a *adminv1.Account) []*adminv1.Finding {
+	list := accountFindings(a, l.AgentsAddress)
 	for _, f := range list {
 		if f.GetCheck() == "agent-away" && l.CanRollBackCA != nil && l.CanRollBackCA() {
 			f.Fix = doctor.CALockoutAdvice + ". Otherwise, " + f.GetFix()
 		}
 	}
 	if problem := l.pollProblem(a); problem.Text != "" {
-		finding := &adminv1.Finding{Check: "polls", Level: "warning", Text: problem.Text, Fix: problem.Fix}
+		finding := &adminv1.Finding{Check: "polls", Level: "warning", Text: problem.Text, Fix: problem.Fix,
+			ReasonCode: string(problem.Code)}
 		if problem.IsOutdated {
 			finding.Level = "fault"
 		}
 		// ListAccounts makes the text the account's problem, whose general finding has no suitable fix.
-		list = slices.DeleteFunc(list, func(f *adminv1.Finding) bool { return f.GetText() == problem.Text })
+		list = slices.DeleteFunc(list,
+			func(f *adminv1.Finding) bool { return f.GetReasonCode() == string(problem.Code) })
 		list = append(list, finding)
 	}
 	return list
@@ -98,24 +91,27 @@ func (l *AccountsHandler) pollProblem(a *adminv1.Account) polls.AccountProblem {
 }
 
 // accountFindings returns the problems of an account, each with a suggested fix. address is the address that agents
-// connect to. isRejected is true if the account's problem is a rejected declaration.
-func accountFindings(a *adminv1.Account, address string, isRejected bool) (list []*adminv1.Finding) {
-	add := func(check, level, text, fix string) {
-		list = append(list, &adminv1.Finding{Check: check, Level: level, Text: text, Fix: fix, Since: a.GetSince()})
+// connect to.
+func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Finding) {
+	add := func(code reasoncode.Code, check, level, text, fix string) {
+		list = append(list, &adminv1.Finding{Check: check, Level: level, Text: text, Fix: fix, Since: a.GetSince(),
+			ReasonCode: string(code)})
 	}
-	name := a.GetName()
+	name, code := a.GetName(), reasoncode.Code(a.GetProblemCode())
 	switch a.GetState() {
 	case "paused":
-		if a.GetProblem() == problemServedByArmory {
-			add("beside-armory", "warning", problemServedByArmory+". Pipelines still deploy through the Armory Scale Agent",
+		if code == reasoncode.ServedByArmory {
+			add(code, "beside-armory", "warning",
+				problemServedByArmory+". Pipelines still deploy through the Armory Scale Agent",
 				fmt.Sprintf("disable the Armory plugin, and caching starts automatically. To start caching now, run \"fairlead account resume %s\"",
 					shell.Quote(name)))
 			return list
 		}
-		add("paused", "warning", "caching is paused, so Spinnaker shows outdated resources. Deployments still work",
+		add(reasoncode.Paused, "paused", "warning",
+			"caching is paused, so Spinnaker shows outdated resources. Deployments still work",
 			fmt.Sprintf("run \"fairlead account resume %s\" to resume caching", shell.Quote(name)))
 	case "released":
-		add("released", "warning",
+		add(reasoncode.Released, "released", "warning",
 			"the account was released to Clouddriver's built-in provider, and agents that declare it are rejected",
 			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Quote(name)))
 		return list
@@ -127,7 +123,8 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 		if address != "" {
 			target = address
 		}
-		add("agent-away", "fault", cause+". Deployments fail, and Spinnaker shows the last known state",
+		add(reasoncode.Disconnected, "agent-away", "fault",
+			cause+". Deployments fail, and Spinnaker shows the last known state",
 			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
 				"The agent's log and its /readyz endpoint show why it cannot connect. "+
 				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", target, shell.Quote(name)))
@@ -135,52 +132,46 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 	listFaults, listWarnings := listFailureFindings(a)
 	switch problem := a.GetProblem(); {
 	case problem == "", len(listFaults) > 0:
-	case isRejected:
-		add("refused", "fault", problem,
+	case code == reasoncode.DeclarationRejected:
+		add(code, "refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
-	case a.GetState() == "failed" &&
-		(strings.HasPrefix(problem, "no agent ") || strings.HasPrefix(problem, "none of the ")):
-		add("problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
+	case a.GetState() == "failed" && (code == reasoncode.NoEligibleAgent || code == reasoncode.Disconnected):
+		add(code, "problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
 			"Run \"fairlead agent list\" to see the connected agents")
 	default:
-		add("problem", "fault", problem, suggestFix(problem))
+		add(code, "problem", "fault", problem, suggestFix(code))
 	}
 	list = slices.Concat(list, listFaults, listWarnings)
 	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" &&
 		!slices.ContainsFunc(a.GetListFailures(), affectsAllResources) {
-		add("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
-			accounthealth.KindCount(a), strings.Join(a.GetKindsPending(), ", ")),
+		add(reasoncode.KindsPending, "kinds-pending", "warning",
+			fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
+				accounthealth.KindCount(a), strings.Join(a.GetKindsPending(), ", ")),
 			fmt.Sprintf("the initial sync can take a few minutes. If it does not finish, run \"fairlead account resync %s\" to see which kinds differ, "+
 				"and check the agent's /watches endpoint for failed watches", shell.Quote(name)))
 	}
 	return list
 }
 
-// suggestFix returns a fix for a cluster problem that an agent reported. It matches error messages from the API server
-// and client-go.
-func suggestFix(problem string) string {
-	lower := strings.ToLower(problem)
-	has := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(lower, w) })
-	}
-	switch {
-	// Agents of version 0.2.0 and earlier report this problem as "what is new cannot be used".
-	case has("the new configuration cannot be used", "what is new cannot be used"):
+// suggestFix returns the fix for an account's problem.
+func suggestFix(code reasoncode.Code) string {
+	switch code {
+	case reasoncode.InvalidConfiguration:
 		return "fix the error in the agent configuration or the kubeconfig. The agent reloads both within seconds. " +
 			"If the agent restarts before the fix, it stops serving the account"
-	case has("rolebinding may have been deleted"):
+	case reasoncode.NamespaceForbidden:
 		return "restore the namespace and its RoleBinding, or change the account's namespaces setting. " +
 			"The agent retries within a minute"
-	case strings.HasPrefix(problem, cannotCachePrefix):
+	case reasoncode.ListFailed:
 		return "apply the fix of each kind or namespace that cannot be listed or watched. The agent retries within a minute. " +
 			"Until then, Spinnaker shows outdated resources or none"
-	case has("unauthorized", "401", "must be logged in", "credentials"):
+	case reasoncode.Unauthorized, reasoncode.CredentialsUnavailable:
 		return "update the account's kubeconfig, token or Vault secret. The agent loads new credentials within seconds, without a restart"
-	case has("forbidden", "403", "cannot list", "cannot watch"):
+	case reasoncode.Forbidden:
 		return "grant the agent the missing RBAC permission (Helm values rbac.level and rbac.extraRules), or limit the account to the kinds and namespaces that the agent can access"
-	case has("x509", "certificate", "tls") && !has("timeout"):
+	case reasoncode.TLSFailed:
 		return "check that certificate-authority-data and the server name in the account's kubeconfig match the API server's certificate"
-	case has("refused", "timeout", "no such host", "no route", "unreachable", "deadline", "eof"):
+	case reasoncode.Unreachable:
 		return "check that the API server is running, and that no network policy, firewall or proxy blocks the agent from reaching it"
 	}
 	return "search the agent's log for the account name, and check the agent's /accounts endpoint"

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -17,9 +18,12 @@ const maxListFailures, maxListFailureLength = 100, 1000
 func listFailuresToProto(failures []*linkv1.ListFailure) (list []*adminv1.ListFailure) {
 	for _, f := range failures[:min(len(failures), maxListFailures)] {
 		list = append(list, &adminv1.ListFailure{
-			Kind:      truncate.Text(f.GetType(), maxListFailureLength),
-			Namespace: truncate.Text(f.GetNamespace(), maxListFailureLength),
-			Reason:    truncate.Text(f.GetReason(), maxListFailureLength),
+			Kind:       truncate.Text(f.GetType(), maxListFailureLength),
+			Namespace:  truncate.Text(f.GetNamespace(), maxListFailureLength),
+			Reason:     truncate.Text(f.GetReason(), maxListFailureLength),
+			ReasonCode: string(reasoncode.Parse(f.GetReasonCode())),
+			Fix:        truncate.Text(f.GetFix(), maxListFailureLength),
+			Summarized: f.GetSummarized(),
 		})
 	}
 	return list
@@ -42,9 +46,6 @@ func excludeFailingKinds(a *adminv1.Account) {
 	}
 }
 
-// cannotCachePrefix starts each part of an account's problem that summarizes a list failure.
-const cannotCachePrefix = "cannot cache "
-
 // listFailureFindings returns one finding for each distinct reason among the list failures of an account. If the
 // account's problem summarizes list failures, their findings are faults, which replace the finding for the problem.
 func listFailureFindings(a *adminv1.Account) (faults, warnings []*adminv1.Finding) {
@@ -52,7 +53,7 @@ func listFailureFindings(a *adminv1.Account) (faults, warnings []*adminv1.Findin
 	byReason := map[string][]*adminv1.ListFailure{}
 	for _, f := range a.GetListFailures() {
 		reason := f.GetReason()
-		if affectsAllResources(f) && strings.Contains(a.GetProblem(), strings.TrimSuffix(reason, "…")) {
+		if affectsAllResources(f) && f.GetSummarized() {
 			continue
 		}
 		if byReason[reason] == nil {
@@ -60,22 +61,17 @@ func listFailureFindings(a *adminv1.Account) (faults, warnings []*adminv1.Findin
 		}
 		byReason[reason] = append(byReason[reason], f)
 	}
-	isSummarized := func(f *adminv1.ListFailure) bool {
-		return strings.HasPrefix(a.GetProblem(), cannotCachePrefix) &&
-			strings.Contains(a.GetProblem(), cannotCachePrefix+describeFailures(f)+": ")
-	}
 	for _, reason := range reasons {
-		cause, fix := reason, ""
-		if i := strings.LastIndex(reason, "; "); i >= 0 {
-			cause, fix = reason[:i], reason[i+len("; "):]
-		}
-		text := describeFailures(byReason[reason]...) + ": " + cause
-		if slices.ContainsFunc(byReason[reason], isSummarized) {
-			faults = append(faults, &adminv1.Finding{Check: "problem", Level: "fault", Fix: fix,
-				Text: cannotCachePrefix + text, Since: a.GetSince()})
+		failures := byReason[reason]
+		code, fix := failures[0].GetReasonCode(), failures[0].GetFix()
+		text := describeFailures(failures...) + ": " + strings.TrimSuffix(reason, "; "+fix)
+		if reasoncode.Code(a.GetProblemCode()).IsListFailure() &&
+			slices.ContainsFunc(failures, (*adminv1.ListFailure).GetSummarized) {
+			faults = append(faults, &adminv1.Finding{Check: "problem", Level: "fault", ReasonCode: code, Fix: fix,
+				Text: "cannot cache " + text, Since: a.GetSince()})
 		} else {
-			warnings = append(warnings, &adminv1.Finding{Check: "list-failure", Level: "warning", Fix: fix,
-				Text: "cannot list or watch " + text})
+			warnings = append(warnings, &adminv1.Finding{Check: "list-failure", Level: "warning", ReasonCode: code,
+				Fix: fix, Text: "cannot list or watch " + text})
 		}
 	}
 	return faults, warnings

@@ -32,10 +32,11 @@ func TestExcludeFailingKinds_NeverCallsFailingKindLive(t *testing.T) {
 
 func TestAccountFindings_GroupListFailuresByReason(t *testing.T) {
 	const forbidden = "access is forbidden; grant the permission"
-	findings := accountFindings(&adminv1.Account{State: "connected", Problem: "cannot cache job: the request timed out",
+	findings := oldAgentFindings(&adminv1.Account{State: "connected",
+		Problem: "cannot cache job: the request timed out",
 		ListFailures: []*adminv1.ListFailure{{Kind: "ingress", Reason: forbidden},
 			{Kind: "job", Reason: "the request timed out (a; b); check the load"},
-			{Kind: "pod", Namespace: "shop", Reason: forbidden}}}, "", false)
+			{Kind: "pod", Namespace: "shop", Reason: forbidden}}})
 	var got []string
 	for _, f := range findings {
 		got = append(got, f.GetLevel()+"|"+f.GetText()+"|"+f.GetFix())
@@ -49,8 +50,8 @@ func TestAccountFindings_GroupListFailuresByReason(t *testing.T) {
 
 func TestAccountFindings_ReportUnreachableClusterOnce(t *testing.T) {
 	const problem = "API server https://example.com is not responding: connection refused"
-	findings := accountFindings(&adminv1.Account{State: "connected", Problem: problem, KindsPending: []string{"pod"},
-		ListFailures: []*adminv1.ListFailure{{Reason: problem}}}, "", false)
+	findings := oldAgentFindings(&adminv1.Account{State: "connected", Problem: problem, KindsPending: []string{"pod"},
+		ListFailures: []*adminv1.ListFailure{{Reason: problem}}})
 	if len(findings) != 1 || findings[0].GetText() != problem {
 		t.Errorf("got the findings %v, want only the problem", findings)
 	}
@@ -59,7 +60,7 @@ func TestAccountFindings_ReportUnreachableClusterOnce(t *testing.T) {
 func TestFindings_NameCARotationForDisconnectedAgent(t *testing.T) {
 	for _, rotating := range []bool{false, true} {
 		handler := &AccountsHandler{CanRollBackCA: func() bool { return rotating }}
-		findings := handler.findings(&adminv1.Account{Name: "a", State: "stale"}, false)
+		findings := handler.findings(&adminv1.Account{Name: "a", State: "stale"})
 		if len(findings) != 1 || strings.Contains(findings[0].GetFix(), "fairlead ca rollback") != rotating {
 			t.Errorf("rotating: %v: got %v", rotating, findings)
 		}
@@ -74,7 +75,7 @@ func TestAccountFindings_ReportForbiddenNamespacesOnceWithTheirFix(t *testing.T)
 			ListFailures: []*adminv1.ListFailure{{Namespace: "n2", Reason: reason}, {Namespace: "n3", Reason: reason}}},
 		"all namespaces": {Problem: merged, ListFailures: []*adminv1.ListFailure{{Reason: merged}}},
 	} {
-		findings := accountFindings(account, "", false)
+		findings := oldAgentFindings(account)
 		if len(findings) != 1 || findings[0].GetLevel() != "fault" || findings[0].GetText() != merged ||
 			!strings.HasPrefix(findings[0].GetFix(), "restore the namespace") {
 			t.Errorf("%s: got the findings %v", name, findings)

@@ -295,6 +295,7 @@ func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 		Name:       row.Name,
 		State:      row.State,
 		Reason:     row.Reason,
+		ReasonCode: string(row.ReasonCode),
 		Zone:       row.Zone,
 		Place:      row.Placement,
 		Agent:      row.Agent,

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/session"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -103,9 +104,9 @@ func (s *StatusHandler) addAccounts(ctx context.Context, target *doctor.Target) 
 			target.AccountsWithoutAgent = append(target.AccountsWithoutAgent, name)
 		case accounthealth.Degraded:
 			// PollProblems covers the accounts that are degraded only because of their polls.
-			problem := cmp.Or(a.GetProblem(), "its state is "+a.GetState())
-			if problem != s.Polls.AccountProblem(name).Text {
-				target.AccountProblems[name] = problem
+			code := reasoncode.Code(a.GetProblemCode())
+			if code != reasoncode.PollsFailed && code != reasoncode.PollsMissing {
+				target.AccountProblems[name] = cmp.Or(a.GetProblem(), "its state is "+a.GetState())
 			}
 		default:
 		}

@@ -1,10 +1,9 @@
 package viewsapi
 
 import (
-	"strings"
-
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -36,9 +35,8 @@ func StalenessFromRegistry(registry Registry) func(account string) inventory.Sta
 }
 
 // hasClusterProblem reports whether an account has a problem other than its list failures, such as rejected
-// credentials. An agent appends the summary of its list failures to any other problem. If the wording of that summary
-// changes, the whole account counts as stale, which is safe.
+// credentials.
 func hasClusterProblem(facts *linkv1.Facts) bool {
 	return facts.GetProblem() != "" &&
-		(len(facts.GetListFailures()) == 0 || !strings.HasPrefix(facts.GetProblem(), "cannot cache "))
+		(len(facts.GetListFailures()) == 0 || !reasoncode.Code(facts.GetProblemCode()).IsListFailure())
 }
