@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // PollingLimits completes the sentence "In polling mode, …".
@@ -64,7 +65,7 @@ func cacheModeChecks() []check {
 		func(env *checkInput) string {
 			switch {
 			case env.Plugin == nil:
-				return "requires a running bridge"
+				return requiresBridge
 			case !env.Plugin.Connected && env.Plugin.SelfCheck == nil:
 				return "no plugin is connected"
 			}
@@ -78,30 +79,34 @@ func checkCacheMode(_ context.Context, env *checkInput) []Finding {
 	const upgradeFix = "install the plugin version that matches the bridge, and restart Clouddriver"
 	switch cache := env.reportedCache(); {
 	case !env.isPolling() && cache != "" && cache != "sql":
-		return errorFinding(fmt.Sprintf(`cache.mode is "sql", but Clouddriver uses the %q cache, so Spinnaker's views `+
-			"of agent accounts are not updated", cache), selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
+		return errorFinding(reasoncode.Mismatch,
+			fmt.Sprintf(`cache.mode is "sql", but Clouddriver uses the %q cache, so Spinnaker's views `+
+				"of agent accounts are not updated", cache), selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
 	case !env.isPolling() || cache != "":
 		return nil
 	case env.Plugin.SelfCheck == nil:
-		return warningFinding("the plugin has not reported Clouddriver's cache; Clouddriver is starting, or the plugin is "+
-			"too old for polling mode", "if this finding persists, "+upgradeFix)
+		return warningFinding(reasoncode.Unknown,
+			"the plugin has not reported Clouddriver's cache; Clouddriver is starting, or the plugin is "+
+				"too old for polling mode", "if this finding persists, "+upgradeFix)
 	}
-	return errorFinding("the plugin is too old for polling mode", upgradeFix)
+	return errorFinding(reasoncode.Unsupported, "the plugin is too old for polling mode", upgradeFix)
 }
 
 // checkClouddriverCache checks that Clouddriver's profiles select the SQL cache, in the bridge's database.
 func checkClouddriverCache(_ context.Context, env *checkInput) []Finding {
 	p := env.mergedProfile()
 	if !p.hasSQLCache() {
-		return errorFinding(fmt.Sprintf(`cache.mode is "sql", but Clouddriver does not use the SQL cache (%s: sql.enabled `+
-			"is %q, sql.cache.enabled is %q)", p.Name, p.get("sql.enabled"), p.get("sql.cache.enabled")),
+		return errorFinding(reasoncode.Mismatch,
+			fmt.Sprintf(`cache.mode is "sql", but Clouddriver does not use the SQL cache (%s: sql.enabled `+
+				"is %q, sql.cache.enabled is %q)", p.Name, p.get("sql.enabled"), p.get("sql.cache.enabled")),
 			selectPollingFix+"; or, in Clouddriver, "+enableSQLFix)
 	}
 	findings := checkSameDatabase(env, "Spinnaker does not show data from agents")
 	// Both Redis settings default to true.
 	if !profile.IsFalse(p.get("redis.enabled")) && !profile.IsFalse(p.get("redis.cache.enabled")) {
-		findings = append(findings, errorFinding(fmt.Sprintf("both the Redis cache and the SQL cache are enabled "+
-			"(%s: neither redis.enabled nor redis.cache.enabled is false)", p.Name), "set redis.cache.enabled: false")...)
+		findings = append(findings, errorFinding(reasoncode.InvalidConfiguration,
+			fmt.Sprintf("both the Redis cache and the SQL cache are enabled "+
+				"(%s: neither redis.enabled nor redis.cache.enabled is false)", p.Name), "set redis.cache.enabled: false")...)
 	}
 	return findings
 }
@@ -114,8 +119,9 @@ func checkStoredAccountAccess(env *checkInput) []Finding {
 		return nil
 	}
 	if p := env.mergedProfile(); !profile.IsTrue(p.get("sql.enabled")) {
-		return warningFinding(fmt.Sprintf("Clouddriver has no SQL database (%s: sql.enabled is not true), so %s", p.Name,
-			consequence), "leave accounts.dynamic.scan.stored empty")
+		return warningFinding(reasoncode.InvalidConfiguration,
+			fmt.Sprintf("Clouddriver has no SQL database (%s: sql.enabled is not true), so %s", p.Name,
+				consequence), "leave accounts.dynamic.scan.stored empty")
 	}
 	return checkSameDatabase(env, consequence)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // expiryWarningPeriod is how long before a certificate expires the check warns. Certificates from the built-in CA are
@@ -24,20 +26,23 @@ func checkCertificates(_ context.Context, env *checkInput) (findings []Finding) 
 		renew := "replace the certificate and key files, manually or with cert-manager; the bridge reloads them within a minute, without a restart"
 		switch {
 		case c.Err != nil:
-			findings = append(findings, errorFinding(fmt.Sprintf("%s cannot be used: %v", c.Description, c.Err),
+			findings = append(findings, errorFinding(reasoncode.InvalidConfiguration,
+				fmt.Sprintf("%s cannot be used: %v", c.Description, c.Err),
 				"make sure that the file contains the right certificate or key and is readable by the bridge's user")...)
 		case env.Now.After(c.Leaf.NotAfter):
 			findings = append(findings,
-				errorFinding(fmt.Sprintf("the certificate of %s expired at %s, so agents cannot connect", c.Description,
-					c.Leaf.NotAfter.UTC().Format(time.RFC3339)), renew)...)
+				errorFinding(reasoncode.Expired,
+					fmt.Sprintf("the certificate of %s expired at %s, so agents cannot connect", c.Description,
+						c.Leaf.NotAfter.UTC().Format(time.RFC3339)), renew)...)
 		case env.Now.Before(c.Leaf.NotBefore):
 			findings = append(findings,
-				errorFinding(fmt.Sprintf("the certificate of %s is not valid until %s, so agents cannot connect", c.Description,
-					c.Leaf.NotBefore.UTC().Format(time.RFC3339)),
+				errorFinding(reasoncode.NotYetValid,
+					fmt.Sprintf("the certificate of %s is not valid until %s, so agents cannot connect", c.Description,
+						c.Leaf.NotBefore.UTC().Format(time.RFC3339)),
 					"check this host's clock; if the clock is correct, use the previous certificate until the new one is valid")...)
 		case c.Leaf.NotAfter.Sub(env.Now) < expiryWarningPeriod:
 			findings = append(findings,
-				warningFinding(fmt.Sprintf("the certificate of %s expires in %s", c.Description,
+				warningFinding(reasoncode.Expiring, fmt.Sprintf("the certificate of %s expires in %s", c.Description,
 					c.Leaf.NotAfter.Sub(env.Now).Round(time.Minute)), renew)...)
 		}
 	}

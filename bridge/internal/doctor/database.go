@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // packetOverheadBytes is the room that an SQL statement needs in addition to the largest row body. The extra bytes hold
@@ -30,13 +31,13 @@ func databaseChecks() []check {
 			if !env.dbInfo.ReadOnly {
 				return nil
 			}
-			return errorFinding(fmt.Sprintf(
+			return errorFinding(reasoncode.ReadOnly, fmt.Sprintf(
 				"the database %s is read-only; it is a replica or a reader endpoint", env.DatabaseAddress),
 				"set database.dsn to the writer endpoint (on Aurora, the cluster endpoint instead of cluster-ro)")
 		}},
 		{"database-keeps-up", "cache lag is within the limit", inSQLMode(func(env *checkInput) string {
 			if env.CacheLag == nil {
-				return "requires a running bridge"
+				return requiresBridge
 			}
 			if env.dbInfo.ReadOnly || env.dbInfo.Templates != nil {
 				return "the cache tables are not writable"
@@ -55,10 +56,11 @@ func databaseChecks() []check {
 					return nil
 				}
 				if problem, fix, ok := store.SplitFix(env.dbInfo.Templates); ok {
-					return errorFinding(fmt.Sprintf("nothing can be cached in %s: %s", env.DatabaseAddress, problem),
+					return errorFinding(reasoncode.InvalidConfiguration,
+						fmt.Sprintf("nothing can be cached in %s: %s", env.DatabaseAddress, problem),
 						fix)
 				}
-				return errorFinding(fmt.Sprintf(
+				return errorFinding(reasoncode.Missing, fmt.Sprintf(
 					"Clouddriver's cats_v1 template tables are missing from %s, so nothing can be cached: %v", env.DatabaseAddress,
 					env.dbInfo.Templates),
 					"start Clouddriver once with sql.enabled, sql.cache.enabled, and its migration user; if "+
@@ -72,7 +74,7 @@ func databaseChecks() []check {
 				if env.dbInfo.MaximumPacket >= required {
 					return nil
 				}
-				return warningFinding(fmt.Sprintf(
+				return warningFinding(reasoncode.InvalidConfiguration, fmt.Sprintf(
 					"the database's max_allowed_packet is %d, which is too small for cache.maximumBodyBytes (%d)",
 					env.dbInfo.MaximumPacket, env.Config.Cache.MaximumBodyBytes),
 					fmt.Sprintf("set max_allowed_packet to at least %d on the server, or lower cache.maximumBodyBytes",
@@ -89,7 +91,7 @@ func databaseChecks() []check {
 				if len(namespaces) == 0 || slices.Contains(namespaces, namespace) {
 					return nil
 				}
-				return errorFinding(fmt.Sprintf(
+				return errorFinding(reasoncode.Mismatch, fmt.Sprintf(
 					"cache.tableNamespace is %q, but Clouddriver's tables in %s use %q, so Spinnaker does not show data from agents",
 					env.Config.Cache.TableNamespace, env.DatabaseAddress, joinNames(namespaces)),
 					"set cache.tableNamespace to the value of Clouddriver's sql.table-namespace")
@@ -99,7 +101,7 @@ func databaseChecks() []check {
 				if env.dbInfo.Newer == 0 {
 					return nil
 				}
-				return warningFinding(fmt.Sprintf(
+				return warningFinding(reasoncode.Outdated, fmt.Sprintf(
 					"a newer bridge migrated the fairlead_* tables to schema version %d, which this bridge does not recognize",
 					env.dbInfo.Newer),
 					"upgrade this bridge to match the others; \"fairlead status\" shows a bridge's version")
@@ -117,7 +119,7 @@ func databaseChecks() []check {
 
 func configuredDatabaseSkipReason(env *checkInput) string {
 	if env.Config == nil {
-		return "requires a running bridge or --config"
+		return requiresBridgeOrConfig
 	}
 	return databaseSkipReason(env)
 }
@@ -125,22 +127,20 @@ func configuredDatabaseSkipReason(env *checkInput) string {
 func checkPrivileges(_ context.Context, env *checkInput) []Finding {
 	denied, postgresFix := env.dbInfo.Denied, store.PostgresPrivilegeFix
 	if env.isPolling() {
-		denied = slices.DeleteFunc(slices.Clone(denied),
-			func(p string) bool { return strings.Contains(p, " on cats_v1_") })
-		postgresFix = store.PostgresSchemaPrivilegeFix
+		denied, postgresFix = env.dbInfo.DeniedWithoutCache, store.PostgresSchemaPrivilegeFix
 	}
 	if len(denied) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("the user in database.dsn is missing privileges on %s: %s", env.DatabaseAddress, joinNames(denied))
 	if env.dbInfo.PostgreSQL {
-		return errorFinding(text, postgresFix)
+		return errorFinding(reasoncode.Forbidden, text, postgresFix)
 	}
 	fix := fmt.Sprintf("as a database administrator, run GRANT %s ON <database>.* TO <user>", joinNames(denied))
 	if slices.Contains(denied, "DROP") {
 		fix += "; then drop the leftover table fairlead_doctor_…, which this check could not remove"
 	}
-	return errorFinding(text, fix)
+	return errorFinding(reasoncode.Forbidden, text, fix)
 }
 
 // afterMigrationAdvice is the beginning of every fix that disables the Armory Scale Agent plugin. It asks the user to
@@ -162,9 +162,9 @@ func checkArmoryTables(_ context.Context, env *checkInput) []Finding {
 	const fix = afterMigrationAdvice + "disable the Armory.Kubesvc plugin (in Armory CD 2.38 and later, set armory.kubesvc.enabled " +
 		"to false) and restart all Clouddriver pods; this finding clears 10 minutes after the plugin's last write"
 	if env.isArmoryActive() {
-		return warningFinding(text+", so the Fairlead plugin is inactive", fix)
+		return warningFinding(reasoncode.ServedByArmory, text+", so the Fairlead plugin is inactive", fix)
 	}
-	return errorFinding(text+", so two plugins are caching the same accounts", fix)
+	return errorFinding(reasoncode.ServedByArmory, text+", so two plugins are caching the same accounts", fix)
 }
 
 // describeCredentialSettings names the settings from which the database user and password are taken.
@@ -197,34 +197,39 @@ func AddCertificateFix(err error) error {
 
 func checkDatabaseReachable(_ context.Context, env *checkInput) []Finding {
 	if problem, fix, ok := store.SplitFix(env.dbErr); ok {
-		return errorFinding(fmt.Sprintf("the bridge cannot use the database %s: %s", env.DatabaseAddress, problem), fix)
+		return errorFinding(reasoncode.InvalidConfiguration,
+			fmt.Sprintf("the bridge cannot use the database %s: %s", env.DatabaseAddress, problem), fix)
 	}
 	switch err := env.dbErr; {
 	case err == nil:
 		return nil
 	case isUntrustedCertificate(err):
-		return errorFinding(fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
+		return errorFinding(reasoncode.TLSFailed,
+			fmt.Sprintf("the bridge does not trust the certificate of the database %s: %v", env.DatabaseAddress, err),
 			trustDatabaseFix)
 	case store.IsAccessDenied(err) && !store.IsDatabaseDenied(err):
 		fix := "compare " + describeCredentialSettings(env) + " with Clouddriver's"
 		if env.isPolling() {
 			fix = "correct " + describeCredentialSettings(env)
 		}
-		return errorFinding(fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
+		return errorFinding(reasoncode.Unauthorized,
+			fmt.Sprintf("the database %s denied access to the bridge: %v", env.DatabaseAddress, err),
 			fix+", and check that the user is allowed to connect from this host")
 	case store.IsTLSUnsupported(err):
-		return errorFinding(
+		return errorFinding(reasoncode.TLSFailed,
 			fmt.Sprintf("the database %s does not support TLS, which the bridge requires", env.DatabaseAddress),
 			"enable TLS on the server, or remove database.caFile and the TLS options in database.dsn")
 	case !store.IsUnreachable(err):
-		return errorFinding(fmt.Sprintf("the database %s responded with an error: %v", env.DatabaseAddress, err),
+		return errorFinding(reasoncode.ServerError,
+			fmt.Sprintf("the database %s responded with an error: %v", env.DatabaseAddress, err),
 			store.SuggestFix(err))
 	default:
 		reason := err.Error()
 		if errors.Is(err, context.DeadlineExceeded) {
 			reason = "timed out after " + databaseTimeout.String()
 		}
-		return errorFinding(fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
+		return errorFinding(reasoncode.Unreachable,
+			fmt.Sprintf("the database %s is unreachable: %s", env.DatabaseAddress, reason),
 			"check that the database is running, that database.dsn is correct, and that no network policy or firewall blocks this pod; until then, operations continue, but in SQL mode cache updates are delayed")
 	}
 }
@@ -241,8 +246,9 @@ func checkCacheLag(_ context.Context, env *checkInput) []Finding {
 	if env.dbInfo.PostgreSQL {
 		activity = "pg_stat_activity"
 	}
-	return errorFinding(fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
-		env.CacheLag.Round(time.Second)),
+	return errorFinding(reasoncode.Degraded,
+		fmt.Sprintf("writes to the database %s are delayed by %s, so Spinnaker shows outdated data", env.DatabaseAddress,
+			env.CacheLag.Round(time.Second)),
 		"check for locks or long transactions ("+activity+"), and check the database's disk; "+
 			"see docs/runbooks/FairleadCacheBehind.md")
 }
@@ -270,7 +276,7 @@ func checkClocks(_ context.Context, env *checkInput) (findings []Finding) {
 			direction = "behind"
 		}
 		findings = append(findings,
-			errorFinding(fmt.Sprintf("the clock of %s is %s %s this host's clock", c.Description,
+			errorFinding(reasoncode.Mismatch, fmt.Sprintf("the clock of %s is %s %s this host's clock", c.Description,
 				strings.TrimPrefix(c.Offset.Round(time.Second).String(), "-"), direction),
 				"run NTP or chrony on both hosts; clock skew causes rejected certificates and tokens, and out-of-order history")...)
 	}

@@ -7,6 +7,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"slices"
@@ -18,6 +19,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -41,6 +44,15 @@ type Finding struct {
 	Level Level
 	// Text describes the result in one sentence. Fix is the remedy, or empty if none is needed.
 	Text, Fix string
+	// Code is the reason for the result. A check that passed or was skipped can leave it empty.
+	Code reasoncode.Code
+}
+
+// ToProto returns the API message for the finding, which always has a reason code.
+func (f Finding) ToProto() *adminv1.Finding {
+	defaults := map[Level]reasoncode.Code{OK: reasoncode.Succeeded, Skipped: reasoncode.Skipped}
+	return &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text, Fix: f.Fix,
+		ReasonCode: string(cmp.Or(f.Code, defaults[f.Level], reasoncode.Unknown))}
 }
 
 // Target is the installation to check. If a field is nil, the checks that need the field are skipped.
@@ -176,7 +188,7 @@ func Run(ctx context.Context, target *Target) []Finding {
 	var all []Finding
 	for _, c := range allChecks() {
 		if reason := c.skipReason(env); reason != "" {
-			all = append(all, Finding{Check: c.name, Level: Skipped, Text: reason})
+			all = append(all, Finding{Check: c.name, Level: Skipped, Text: reason, Code: skipCode(reason)})
 			continue
 		}
 		findings := c.run(ctx, env)
@@ -219,9 +231,25 @@ func allChecks() []check {
 
 const databaseTimeout = 15 * time.Second
 
+// These are the reasons to skip a check that a running bridge can perform.
+const (
+	requiresBridge           = "requires a running bridge"
+	requiresBridgeOrConfig   = "requires a running bridge or --config"
+	requiresBridgeAndPlugin  = "requires a running bridge and a current plugin"
+	requiresBridgeOrDatabase = "requires a running bridge, or --config and a database that a bridge has used"
+)
+
+func skipCode(reason string) reasoncode.Code {
+	switch reason {
+	case requiresBridge, requiresBridgeOrConfig, requiresBridgeAndPlugin, requiresBridgeOrDatabase:
+		return reasoncode.BridgeRequired
+	}
+	return reasoncode.Skipped
+}
+
 func databaseSkipReason(env *checkInput) string {
 	if env.Database == nil {
-		return "requires a running bridge or --config"
+		return requiresBridgeOrConfig
 	}
 	if store.IsUnreachable(env.dbErr) {
 		return "the database is unreachable"
@@ -232,9 +260,12 @@ func databaseSkipReason(env *checkInput) string {
 	return ""
 }
 
-func errorFinding(text, fix string) []Finding { return []Finding{{Level: Fault, Text: text, Fix: fix}} }
-func warningFinding(text, fix string) []Finding {
-	return []Finding{{Level: Warning, Text: text, Fix: fix}}
+func errorFinding(code reasoncode.Code, text, fix string) []Finding {
+	return []Finding{{Level: Fault, Code: code, Text: text, Fix: fix}}
+}
+
+func warningFinding(code reasoncode.Code, text, fix string) []Finding {
+	return []Finding{{Level: Warning, Code: code, Text: text, Fix: fix}}
 }
 
 func joinNames(names []string) string { return strings.Join(names, ", ") }

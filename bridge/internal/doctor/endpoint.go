@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
@@ -37,7 +38,8 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", env.AgentEndpoint.Address)
 	if err != nil {
-		return errorFinding(fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", env.AgentEndpoint.Address, err),
+		return errorFinding(reasoncode.Unreachable,
+			fmt.Sprintf("the agent endpoint %s is unreachable from this host: %v", env.AgentEndpoint.Address, err),
 			"check that the bridge Service or load balancer exposes this port, sets publishNotReadyAddresses only for sidecars, and has endpoints, and that no firewall or network policy blocks the port; set agents.advertise to the address that agents use")
 	}
 	defer func() { _ = conn.Close() }()
@@ -63,13 +65,15 @@ func checkEndpoint(ctx context.Context, env *checkInput) []Finding {
 		err, chain = errors.New("the server negotiated HTTP/1.1 instead of gRPC"), nil
 	}
 	if len(chain) == 0 {
-		return errorFinding(fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
+		return errorFinding(reasoncode.TLSFailed,
+			fmt.Sprintf("the server at %s did not complete a TLS handshake as a bridge: %v", env.AgentEndpoint.Address, err),
 			"use the port of agents.address (9091), not the admin or metrics port; a proxy must use TLS passthrough unless agents.proxied and clouddriver.tls.proxied are set")
 	}
 	// Older bridges report several pins during a CA rotation.
 	if pin := env.AgentEndpoint.CAPin; proof.Pinned(chain[len(chain)-1:], pin) == "" {
-		return errorFinding(fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
-			env.AgentEndpoint.Address, pin),
+		return errorFinding(reasoncode.Mismatch,
+			fmt.Sprintf("the server at %s presented a certificate that is not signed by this bridge's CA (%s)",
+				env.AgentEndpoint.Address, pin),
 			"correct the address if it points to another installation's bridge; if a proxy terminates TLS, set agents.proxied and clouddriver.tls.proxied")
 	}
 	return nil

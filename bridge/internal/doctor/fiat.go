@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/fiat"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // usesFiat reports whether Clouddriver uses Fiat, according to its plugin or else its profiles.
@@ -22,7 +23,7 @@ func usesFiat(env *checkInput) (enabled, known bool) {
 func fiatSkipReason(env *checkInput) string {
 	switch enabled, known := usesFiat(env); {
 	case env.Config == nil:
-		return "requires a running bridge or --config"
+		return requiresBridgeOrConfig
 	case known && !enabled:
 		return "Clouddriver does not use Fiat"
 	case !known && env.Config.Fiat.URL == "":
@@ -36,12 +37,13 @@ func fiatSkipReason(env *checkInput) string {
 func checkFiat(ctx context.Context, env *checkInput) []Finding {
 	const effect = "users are denied access to a new account for up to 10 minutes"
 	if env.Config.Fiat.URL == "" {
-		return warningFinding("Clouddriver uses Fiat, but the bridge does not notify Fiat of new accounts, so "+effect,
+		return warningFinding(reasoncode.InvalidConfiguration,
+			"Clouddriver uses Fiat, but the bridge does not notify Fiat of new accounts, so "+effect,
 			"set the bridge's fiat.url (FAIRLEAD_FIAT_URL) to "+
 				cmp.Or(env.mergedProfile().get("services.fiat.baseUrl"), "http://spin-fiat:7003"))
 	}
 	if err := fiat.Probe(ctx, env.Config.Fiat.URL); err != nil {
-		return warningFinding("Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(),
+		return warningFinding(reasoncode.Unreachable, "Fiat is unavailable at fiat.url, so "+effect+": "+err.Error(),
 			"check that Fiat is running, and that the bridge's fiat.url (FAIRLEAD_FIAT_URL) equals Clouddriver's "+
 				"services.fiat.baseUrl")
 	}

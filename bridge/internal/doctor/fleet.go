@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -30,7 +31,7 @@ const freezeAdvice = `wait for the freeze to expire, or lift it with "fairlead u
 func fleetChecks() []check {
 	pluginSkipReason := func(env *checkInput) string {
 		if env.Plugin == nil {
-			return "requires a running bridge"
+			return requiresBridge
 		}
 		return ""
 	}
@@ -42,13 +43,15 @@ func fleetChecks() []check {
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
 			if env.ConfigReloadFailed {
-				return errorFinding(env.Config.File+" is invalid; the bridge is using its previous settings and would fail to restart",
+				return errorFinding(reasoncode.InvalidConfiguration,
+					env.Config.File+" is invalid; the bridge is using its previous settings and would fail to restart",
 					fmt.Sprintf("run \"fairlead config check --bridge-config %s\" and correct the file", env.Config.File))
 			}
 			if !env.Config.Absent() {
 				return nil
 			}
-			return warningFinding(env.Config.File+" does not exist, so the bridge uses only environment variables and has no policies",
+			return warningFinding(reasoncode.Missing,
+				env.Config.File+" does not exist, so the bridge uses only environment variables and has no policies",
 				"apply the files from \"fairlead install\", which include the ConfigMap fairlead-bridge-config; the bridge "+
 					"loads policies within two minutes and other settings at its next restart")
 		}},
@@ -63,24 +66,29 @@ func fleetChecks() []check {
 			case p.Connected:
 				return nil
 			case env.isArmoryActive():
-				return warningFinding("the Fairlead plugin is inactive while the Armory Scale Agent plugin is enabled",
+				return warningFinding(reasoncode.ServedByArmory,
+					"the Fairlead plugin is inactive while the Armory Scale Agent plugin is enabled",
 					afterMigrationAdvice+"disable the Armory plugin")
 			case p.IsRemote:
-				return warningFinding("no Clouddriver plugin is connected to this bridge; the plugin may be connected to another bridge",
+				return warningFinding(reasoncode.Disconnected,
+					"no Clouddriver plugin is connected to this bridge; the plugin may be connected to another bridge",
 					"check the other bridges; while Clouddriver is running, fairlead_bridge_plugin_calling is 1 on at least one of them")
 			case p.LastCallAt.IsZero() && env.Now.Sub(p.ListeningSince) <= pluginConnectTimeout:
-				return warningFinding(fmt.Sprintf("the Clouddriver plugin has not connected yet; the bridge started %s ago",
-					env.Now.Sub(p.ListeningSince).Round(time.Second)), fix)
+				return warningFinding(reasoncode.Disconnected,
+					fmt.Sprintf("the Clouddriver plugin has not connected yet; the bridge started %s ago",
+						env.Now.Sub(p.ListeningSince).Round(time.Second)), fix)
 			case p.LastCallAt.IsZero():
-				return errorFinding(fmt.Sprintf(
+				return errorFinding(reasoncode.Disconnected, fmt.Sprintf(
 					"the Clouddriver plugin has not connected since the bridge started %s ago; the plugin is not loaded or cannot reach this bridge",
 					env.Now.Sub(p.ListeningSince).Round(time.Second)), fix)
 			case env.Now.Sub(p.LastCallAt) > pluginConnectTimeout:
-				return errorFinding(fmt.Sprintf("the Clouddriver plugin has been disconnected for %s",
-					env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
+				return errorFinding(reasoncode.Disconnected,
+					fmt.Sprintf("the Clouddriver plugin has been disconnected for %s",
+						env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
 			case env.Now.Sub(p.LastCallAt) > pluginCallGap:
-				return warningFinding(fmt.Sprintf("the Clouddriver plugin has been disconnected for %s; "+
-					"Clouddriver may be restarting", env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
+				return warningFinding(reasoncode.Disconnected,
+					fmt.Sprintf("the Clouddriver plugin has been disconnected for %s; "+
+						"Clouddriver may be restarting", env.Now.Sub(p.LastCallAt).Round(time.Second)), fix)
 			}
 			return nil
 		}},
@@ -98,19 +106,20 @@ func fleetChecks() []check {
 			if err == nil && bridgeErr == nil && plugin.Major() == bridge.Major() && plugin.Minor() == bridge.Minor() {
 				return nil
 			}
-			return errorFinding(fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
+			return errorFinding(reasoncode.Mismatch,
+				fmt.Sprintf("the plugin version %s does not match the bridge version %s", env.Plugin.Version, env.BridgeVersion),
 				"install the plugin version that matches the bridge and restart Clouddriver; "+
 					"the files from \"fairlead install\" use one version for both")
 		}},
 		{"agents-current", "no agent is outdated", func(env *checkInput) string {
 			if env.Agents == nil {
-				return "requires a running bridge"
+				return requiresBridge
 			}
 			return ""
 		}, checkAgentVersions},
 		{"accounts-work", "all accounts are connected and healthy", func(env *checkInput) string {
 			if env.AccountProblems == nil && env.AccountsError == "" {
-				return "requires a running bridge"
+				return requiresBridge
 			}
 			return ""
 		}, func(_ context.Context, env *checkInput) []Finding {
@@ -125,18 +134,18 @@ func fleetChecks() []check {
 // because an agent or the bridge may be starting, and the database has its own checks.
 func checkAccountList(env *checkInput) []Finding {
 	if env.HasNoAccounts {
-		return warningFinding("there are no accounts yet", accounthealth.NoAccountsAdvice)
+		return warningFinding(reasoncode.Missing, "there are no accounts yet", accounthealth.NoAccountsAdvice)
 	}
 	if env.AccountsError == "" {
 		return nil
 	}
-	return warningFinding("the accounts were not checked: "+env.AccountsError,
+	return warningFinding(reasoncode.Unknown, "the accounts were not checked: "+env.AccountsError,
 		`resolve any database findings, or wait for the bridge to start, and run "fairlead doctor" again`)
 }
 
 func checkPolls(env *checkInput) (findings []Finding) {
 	for _, p := range env.PollProblems {
-		findings = append(findings, errorFinding(p.Text, p.Fix)...)
+		findings = append(findings, errorFinding(p.Code, p.Text, p.Fix)...)
 	}
 	return findings
 }
@@ -152,7 +161,7 @@ func checkUnservedAccounts(env *checkInput) []Finding {
 	if env.CanRollBackCA {
 		fix = CALockoutAdvice + ". Otherwise, " + fix
 	}
-	return warningFinding("no agent is connected for "+summarizeNames(names)+
+	return warningFinding(reasoncode.Disconnected, "no agent is connected for "+summarizeNames(names)+
 		", so deployments fail and Spinnaker shows the last known state", fix)
 }
 
@@ -162,8 +171,9 @@ func checkRejectedAccounts(env *checkInput) []Finding {
 		return nil
 	}
 	names := slices.Sorted(slices.Values(env.RejectedAccounts))
-	return warningFinding("the bridge rejected an agent's declaration of "+summarizeNames(names)+
-		"; deployments go to the built-in account or group of that name, or fail if there is none",
+	return warningFinding(reasoncode.DeclarationRejected,
+		"the bridge rejected an agent's declaration of "+summarizeNames(names)+
+			"; deployments go to the built-in account or group of that name, or fail if there is none",
 		fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))
 }
 
@@ -180,18 +190,19 @@ func checkUnlistedResources(env *checkInput) []Finding {
 	if len(names) > 1 {
 		text += ". Other accounts that are not fully cached: " + summarizeNames(names[1:])
 	}
-	return warningFinding(text, fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix",
-		shell.Quote(names[0])))
+	return warningFinding(reasoncode.ListFailed,
+		text, fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix",
+			shell.Quote(names[0])))
 }
 
 // checkSuspendedAccounts reports the frozen and the paused accounts. The findings are only warnings, because both
 // states are intentional.
 func checkSuspendedAccounts(env *checkInput) (findings []Finding) {
 	if names := slices.Sorted(slices.Values(env.FrozenAccounts)); len(names) > 0 {
-		findings = warningFinding("a freeze rejects changes to "+summarizeNames(names), freezeAdvice)
+		findings = warningFinding(reasoncode.Frozen, "a freeze rejects changes to "+summarizeNames(names), freezeAdvice)
 	}
 	if names := slices.Sorted(slices.Values(env.PausedAccounts)); len(names) > 0 {
-		findings = append(findings, warningFinding("caching is paused for "+summarizeNames(names),
+		findings = append(findings, warningFinding(reasoncode.Paused, "caching is paused for "+summarizeNames(names),
 			fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(names[0])))...)
 	}
 	return findings
@@ -221,16 +232,19 @@ func checkAgentVersions(_ context.Context, env *checkInput) (findings []Finding)
 		fix := "upgrade the agent to the bridge's version with helm upgrade or by changing the image tag"
 		if a.Rejected {
 			findings = append(findings,
-				errorFinding(fmt.Sprintf("agent %s (version %s) is too old: %s", a.Name, a.Version, a.OutdatedReason),
+				errorFinding(reasoncode.Unsupported,
+					fmt.Sprintf("agent %s (version %s) is too old: %s", a.Name, a.Version, a.OutdatedReason),
 					fix)...)
 		} else {
 			findings = append(findings,
-				warningFinding(fmt.Sprintf("agent %s (version %s) is outdated: %s", a.Name, a.Version,
-					a.OutdatedReason), fix)...)
+				warningFinding(reasoncode.Outdated,
+					fmt.Sprintf("agent %s (version %s) is outdated: %s", a.Name, a.Version,
+						a.OutdatedReason), fix)...)
 		}
 	}
 	if omitted > 0 {
-		findings = append(findings, warningFinding(fmt.Sprintf("%d more agents should be upgraded", omitted),
+		findings = append(findings, warningFinding(reasoncode.Outdated,
+			fmt.Sprintf("%d more agents should be upgraded", omitted),
 			"run \"fairlead agent list --outdated\" to list them")...)
 	}
 	return findings
@@ -244,12 +258,13 @@ func checkAccountHealth(env *checkInput) (findings []Finding) {
 		case len(findings) == maxListedNames:
 			omitted++
 		default:
-			findings = append(findings, errorFinding("account "+name+": "+problem,
+			findings = append(findings, errorFinding(reasoncode.Degraded, "account "+name+": "+problem,
 				fmt.Sprintf("run \"fairlead account show %s\" for the cause and the fix", shell.Quote(name)))...)
 		}
 	}
 	if omitted > 0 {
-		findings = append(findings, errorFinding(fmt.Sprintf("%d more accounts are degraded", omitted),
+		findings = append(findings, errorFinding(reasoncode.Degraded,
+			fmt.Sprintf("%d more accounts are degraded", omitted),
 			"run \"fairlead account list\" to list them")...)
 	}
 	return findings

@@ -1,6 +1,10 @@
 package doctor
 
-import "context"
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // GroupsStatus is the status of a running bridge's groups and their rollouts.
 type GroupsStatus struct {
@@ -32,18 +36,20 @@ func groupChecks() []check {
 
 func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, problem := range env.Groups.UnavailableReasons {
-		findings = append(findings, warningFinding(problem, `Spinnaker cannot use the group until its definition or its accounts `+
-			`are fixed; run "fairlead group list" to see its members`)...)
+		findings = append(findings, warningFinding(reasoncode.InvalidConfiguration,
+			problem, `Spinnaker cannot use the group until its definition or its accounts `+
+				`are fixed; run "fairlead group list" to see its members`)...)
 	}
 	return findings
 }
 
 func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 	for _, f := range env.Groups.RolloutFindings {
-		findings = append(findings, warningFinding(f.Text, f.Fix)...)
+		findings = append(findings, warningFinding(f.Code, f.Text, f.Fix)...)
 	}
 	if names := env.Groups.FrozenGroups; len(names) > 0 {
-		findings = append(findings, warningFinding("a freeze rejects rollouts of "+summarizeNames(names),
+		findings = append(findings, warningFinding(reasoncode.Frozen,
+			"a freeze rejects rollouts of "+summarizeNames(names),
 			freezeAdvice)...)
 	}
 	if err := env.Groups.RolloutsErr; err != nil {

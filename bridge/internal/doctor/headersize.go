@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Gate lists every account that a user can write to in the X-SPINNAKER-ACCOUNTS header of its requests, and the other
@@ -83,9 +85,11 @@ func (h *AccountsHeader) checkAgainstLimit(limit int, source string) []Finding {
 	text := fmt.Sprintf("%s, and Clouddriver's limit is %d bytes (%s)", h.describeSize(), limit, source)
 	switch {
 	case h.requestBytes() > limit:
-		return errorFinding(text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.recommendedFix())
+		return errorFinding(reasoncode.TooLarge,
+			text+"; requests of users who can deploy to all accounts fail with HTTP 400", h.recommendedFix())
 	case h.isNearLimit(limit):
-		return warningFinding(text+"; above the limit, requests fail with HTTP 400", h.recommendedFix())
+		return warningFinding(reasoncode.NearLimit,
+			text+"; above the limit, requests fail with HTTP 400", h.recommendedFix())
 	}
 	return []Finding{{Level: OK, Text: text}}
 }
@@ -97,14 +101,15 @@ func (h *AccountsHeader) unknownLimitFindings(reason string) []Finding {
 	if !h.isNearLimit(defaultHeaderLimit) {
 		return []Finding{{Level: Skipped, Text: text}}
 	}
-	return warningFinding(fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
+	return warningFinding(reasoncode.NearLimit,
+		fmt.Sprintf("%s; %s, and the default limit is %d bytes", text, h.describeSize(), defaultHeaderLimit),
 		h.recommendedFix())
 }
 
 func headerChecks() []check {
 	return []check{{name: "clouddriver-header-size", run: checkHeaderSize, skipReason: func(env *checkInput) string {
 		if env.AccountsHeader == nil {
-			return "requires a running bridge, or --config and a database that a bridge has used"
+			return requiresBridgeOrDatabase
 		}
 		return ""
 	}}}

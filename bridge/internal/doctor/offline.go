@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
@@ -22,14 +23,16 @@ func RunOffline(ctx context.Context, cfg *config.Config, version string, profile
 		return append([]Finding{{
 			Check: "database-password",
 			Level: Fault,
+			Code:  reasoncode.CredentialsUnavailable,
 			Text:  err.Error(),
 			Fix:   "mount the Secret with the password at that path, and make it readable by the bridge's user",
 		}}, Run(ctx, target)...)
 	}
 	db, err := store.Open(store.Options{DSN: cfg.Database.DSN, Password: cfg.Database.Password, MaxConnections: 1})
 	if err != nil {
-		findings := Finding{Check: "database-dsn", Level: Fault, Text: err.Error(),
-			Fix: "set database.dsn in the format " + dsn.Formats}
+		findings := Finding{Check: "database-dsn", Level: Fault, Code: reasoncode.InvalidConfiguration,
+			Text: err.Error(),
+			Fix:  "set database.dsn in the format " + dsn.Formats}
 		if errors.Is(err, store.ErrCAFile) {
 			findings.Check = "database-ca"
 			findings.Fix = "mount the database's CA bundle, in PEM format, at the path in database.caFile (see docs/databases.md)"
@@ -64,6 +67,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 		return []Finding{{
 			Check: "key-file",
 			Level: Fault,
+			Code:  reasoncode.InvalidConfiguration,
 			Text:  err.Error(),
 			Fix:   `mount this installation's encryption key file in the bridge; for a new installation, run "fairlead-bridge key create FILE"`,
 		}}
@@ -77,6 +81,7 @@ func checkKeyFile(ctx context.Context, cfg *config.Config, s *store.Store) []Fin
 		return []Finding{{
 			Check: "key-file",
 			Level: Fault,
+			Code:  reasoncode.Mismatch,
 			Text: fmt.Sprintf("key file %s cannot decrypt the secrets in database %s: %v", cfg.KeyFile, s.Address(),
 				err),
 			Fix: "use the same key file for all bridges of an installation; if the file is lost, see docs/runbooks/lost-key.md",

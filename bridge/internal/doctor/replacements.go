@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/builtin"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // ReplacementsStatus lists the accounts and groups that have the name of a built-in account.
@@ -21,7 +22,7 @@ func replacementChecks() []check {
 		skipReason: func(env *checkInput) string {
 			switch r := env.Replacements; {
 			case r == nil:
-				return "requires a running bridge"
+				return requiresBridge
 			case r.Err != nil:
 				return r.Err.Error()
 			case !r.IsKnown:
@@ -53,17 +54,21 @@ func classifyReplacement(r builtin.Replacement) Finding {
 		`otherwise, run "fairlead account release NAME --yes"`
 	switch {
 	case r.IsAmbiguous:
-		return Finding{Level: Warning, Text: "names that a built-in account uses with another provider or in another case",
-			Fix: "rename one of the two, because Fiat cannot tell them apart"}
+		return Finding{Level: Warning, Code: reasoncode.NameConflict,
+			Text: "names that a built-in account uses with another provider or in another case",
+			Fix:  "rename one of the two, because Fiat cannot tell them apart"}
 	case r.IsGroup:
-		return Finding{Level: Warning, Text: "groups that replace a built-in account",
-			Fix: "delete the built-in account, or create the group under another name and delete the old group"}
+		return Finding{Level: Warning, Code: reasoncode.NameConflict,
+			Text: "groups that replace a built-in account",
+			Fix:  "delete the built-in account, or create the group under another name and delete the old group"}
 	case r.IsUnused:
 		return Finding{Level: OK, Text: "built-in accounts that an agent is allowed to replace"}
 	case r.IsWider && r.Reason != builtin.ReasonApproved:
-		return Finding{Level: Warning, Text: "accounts that replace a built-in account with wider permissions", Fix: fix}
+		return Finding{Level: Warning, Code: reasoncode.NotApproved,
+			Text: "accounts that replace a built-in account with wider permissions", Fix: fix}
 	case r.Reason == builtin.ReasonFirst || r.Reason == builtin.ReasonUpgrade:
-		return Finding{Level: Warning, Text: "accounts that replace a built-in account without approval", Fix: fix}
+		return Finding{Level: Warning, Code: reasoncode.NotApproved,
+			Text: "accounts that replace a built-in account without approval", Fix: fix}
 	}
 	return Finding{Level: OK, Text: "accounts that replace a built-in account on request"}
 }

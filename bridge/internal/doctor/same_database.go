@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -63,8 +64,10 @@ func checkSameDatabase(env *checkInput, consequence string) []Finding {
 	text := fmt.Sprintf("the bridge uses %s, but Clouddriver uses %s (%s: %s)", ours, theirs, p.Name, jdbcURLPath)
 	fix := "set database.dsn to Clouddriver's jdbcUrl; otherwise " + consequence
 	if ours.Product != theirs.Product {
-		return errorFinding(text, fix+"; the bridge's tables cannot be copied, so every agent must then join again")
+		return errorFinding(reasoncode.Mismatch,
+			text, fix+"; the bridge's tables cannot be copied, so every agent must then join again")
 	}
-	return warningFinding(text, "unless both names lead to the same database, move the fairlead_* tables, which hold "+
-		"the CA, and "+fix)
+	return warningFinding(reasoncode.Mismatch,
+		text, "unless both names lead to the same database, move the fairlead_* tables, which hold "+
+			"the CA, and "+fix)
 }

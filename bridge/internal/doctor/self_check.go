@@ -1,6 +1,10 @@
 package doctor
 
-import "context"
+import (
+	"context"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // selfChecks returns the check that shows the result of the plugin's own startup checks.
 func selfChecks() []check {
@@ -9,7 +13,7 @@ func selfChecks() []check {
 		successMessage: "Clouddriver passes the commands of agent accounts to the plugin",
 		skipReason: func(env *checkInput) string {
 			if env.Plugin == nil {
-				return "requires a running bridge"
+				return requiresBridge
 			}
 			if c := env.Plugin.SelfCheck; !c.GetCommandsVerified() && c.GetError() == "" && len(c.GetWarnings()) == 0 {
 				return "no plugin has reported a result; Clouddriver may be starting, or its plugin may be outdated"
@@ -19,10 +23,10 @@ func selfChecks() []check {
 		run: func(_ context.Context, env *checkInput) (findings []Finding) {
 			const fix = "upgrade Fairlead, or use a Spinnaker release that docs/tested.md lists"
 			if text := env.Plugin.SelfCheck.GetError(); text != "" {
-				findings = errorFinding(text, fix)
+				findings = errorFinding(reasoncode.Failed, text, fix)
 			}
 			for _, text := range env.Plugin.SelfCheck.GetWarnings() {
-				findings = append(findings, warningFinding(text, fix)...)
+				findings = append(findings, warningFinding(reasoncode.Degraded, text, fix)...)
 			}
 			return findings
 		},

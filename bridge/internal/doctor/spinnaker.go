@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/fairlead/fairlead/bridge/internal/profile"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
@@ -142,7 +143,7 @@ func spinnakerChecks() []check {
 			}), func(_ context.Context, env *checkInput) []Finding {
 				p := env.mergedProfile()
 				if value := p.get("sql.tableNamespace"); value != env.Config.Cache.TableNamespace {
-					return errorFinding(
+					return errorFinding(reasoncode.InvalidConfiguration,
 						fmt.Sprintf(
 							"sql.table-namespace in %s is %q, but the bridge's cache.tableNamespace is %q",
 							p.Name,
@@ -163,7 +164,7 @@ func checkArmoryPlugin(_ context.Context, env *checkInput) (findings []Finding) 
 		if profile.IsTrue(p.get(path)) {
 			findings = append(
 				findings,
-				errorFinding(
+				errorFinding(reasoncode.ServedByArmory,
 					fmt.Sprintf("the Armory Scale Agent plugin is still enabled (%s: %s)", p.Name, path),
 					afterMigrationAdvice+"set this setting to false so that accounts are not cached twice; run \"fairlead config check\" to review the Armory plugin's other settings",
 				)...)
@@ -177,7 +178,7 @@ func checkFairleadPlugin(_ context.Context, env *checkInput) []Finding {
 	if profile.IsTrue(p.get("spinnaker.extensibility.plugins.Fairlead.Bridge.enabled")) {
 		return nil
 	}
-	return errorFinding(
+	return errorFinding(reasoncode.InvalidConfiguration,
 		fmt.Sprintf(
 			"Clouddriver does not load the plugin (%s: spinnaker.extensibility.plugins.Fairlead.Bridge.enabled is not true)",
 			p.Name,
@@ -218,7 +219,7 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 		case value == "":
 			unset = append(unset, path)
 		default:
-			return errorFinding(
+			return errorFinding(reasoncode.InvalidConfiguration,
 				fmt.Sprintf(
 					"%s, but Clouddriver's account storage is disabled (%s is %q in %s), so there are no accounts to scan",
 					scanSetting,
@@ -236,7 +237,7 @@ func checkAccountStorage(_ context.Context, env *checkInput) []Finding {
 	// Report only a warning, because the default of both settings depends on the Clouddriver version. They default to
 	// true in 2026.3 and later, and to false in earlier releases. See matchIfMissing in
 	// KubernetesAccountDefinitionSourceConfiguration.
-	return warningFinding(
+	return warningFinding(reasoncode.InvalidConfiguration,
 		fmt.Sprintf(
 			"%s, but %s does not set %s; before 2026.3, Clouddriver disables account storage by default, so there are no accounts to scan",
 			scanSetting,
@@ -264,7 +265,7 @@ func checkNameLengths(_ context.Context, env *checkInput) (findings []Finding) {
 		if value := p.get(limit.path); value != "" && value != limit.stock {
 			findings = append(
 				findings,
-				errorFinding(
+				errorFinding(reasoncode.InvalidConfiguration,
 					fmt.Sprintf(
 						"Clouddriver and the bridge truncate long names at different lengths, so Clouddriver cannot find those rows (%s: %s is %s)",
 						p.Name,
@@ -313,7 +314,7 @@ func checkRetries(_ context.Context, env *checkInput) (findings []Finding) {
 		if value == "" || slices.ContainsFunc(unknownOutcomeMessages, overlaps) {
 			findings = append(
 				findings,
-				errorFinding(
+				errorFinding(reasoncode.Mismatch,
 					fmt.Sprintf(
 						"Clouddriver retries commands whose error contains %q (%s: kubernetes.jobExecutor.retries.retryableErrorMessages), so a change could be applied twice",
 						value,

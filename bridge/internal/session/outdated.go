@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -91,15 +92,28 @@ func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 // UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. The agent's version is compared
 // with bridgeVersion only if both are release versions.
 func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
-	switch capability := link.Capability(agent.GetCapability()); {
-	case capability < link.Oldest:
+	switch capability := agent.GetCapability(); UpgradeCode(agent, bridgeVersion) {
+	case reasoncode.Unsupported:
 		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d", capability,
 			link.Oldest)
-	case capability < link.Current:
+	case reasoncode.MissingFeatures:
 		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d", capability,
 			link.Current)
-	case isOlderVersion(agent.GetVersion(), bridgeVersion):
+	case reasoncode.Outdated:
 		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)", agent.GetVersion(), bridgeVersion)
+	}
+	return ""
+}
+
+// UpgradeCode returns the code of UpgradeReason.
+func UpgradeCode(agent *linkv1.Agent, bridgeVersion string) reasoncode.Code {
+	switch capability := link.Capability(agent.GetCapability()); {
+	case capability < link.Oldest:
+		return reasoncode.Unsupported
+	case capability < link.Current:
+		return reasoncode.MissingFeatures
+	case isOlderVersion(agent.GetVersion(), bridgeVersion):
+		return reasoncode.Outdated
 	}
 	return ""
 }

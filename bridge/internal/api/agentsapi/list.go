@@ -54,13 +54,14 @@ func (s *AgentsHandler) listAgents(ctx context.Context) (list []*adminv1.Agent, 
 // toProto converts an agent to its API message. When agents start to report a new field, add it to this function.
 func (s *AgentsHandler) toProto(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
 	return &adminv1.Agent{
-		Agent:      agent.GetName(),
-		Instance:   agent.GetInstance(),
-		Version:    agent.GetVersion(),
-		Capability: agent.GetCapability(),
-		Bridge:     bridge,
-		Since:      timestamppb.New(since),
-		Outdated:   session.UpgradeReason(agent, s.Version),
+		Agent:        agent.GetName(),
+		Instance:     agent.GetInstance(),
+		Version:      agent.GetVersion(),
+		Capability:   agent.GetCapability(),
+		Bridge:       bridge,
+		Since:        timestamppb.New(since),
+		Outdated:     session.UpgradeReason(agent, s.Version),
+		OutdatedCode: string(session.UpgradeCode(agent, s.Version)),
 	}
 }
 

@@ -77,7 +77,8 @@ func (s *StatusHandler) diagnose(ctx context.Context) []doctor.Finding {
 	}
 	findings := s.addSSOFinding(ctx, doctor.Run(ctx, target))
 	if problem := s.Trust.KeyFileProblem(); problem != nil {
-		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: problem.Text, Fix: problem.Fix}
+		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Code: reasoncode.InvalidConfiguration,
+			Text: problem.Text, Fix: problem.Fix}
 		findings = append([]doctor.Finding{keyFile}, findings...)
 	}
 	return findings
@@ -138,12 +139,7 @@ func (s *StatusHandler) Diagnose(ctx context.Context,
 			Schema: l.Schema}
 	}
 	for _, f := range s.diagnose(ctx) {
-		response.Findings = append(response.Findings, &adminv1.Finding{
-			Check: f.Check,
-			Level: string(f.Level),
-			Text:  f.Text,
-			Fix:   f.Fix,
-		})
+		response.Findings = append(response.Findings, f.ToProto())
 	}
 	response.Now = timestamppb.New(time.Now())
 	return connect.NewResponse(response), nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/groupapi"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file checks groups for "fairlead status" and "fairlead doctor". Rollout problems must not appear in the probes
@@ -26,7 +27,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	}
 	groups := &doctor.GroupsStatus{}
 	if reason := groupapi.BreakerReason(ctx, s.Groups.Guard.Breaker); reason != "" {
-		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason,
+		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason, Code: reasoncode.Paused,
 			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
 	for _, state := range groupapi.VisibleStates(ctx, s.Groups) {
@@ -39,6 +40,7 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 		}
 		if state.WaveProblem != "" {
 			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
+				Code: reasoncode.InvalidConfiguration,
 				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem),
 				Fix:  "until then, every rollout of the group fails without changing anything",
 			})
@@ -52,7 +54,8 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	defer cancel()
 	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
 	for _, w := range warnings {
-		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: w.Text, Fix: w.Fix})
+		groups.RolloutFindings = append(groups.RolloutFindings,
+			doctor.Finding{Code: reasoncode.Degraded, Text: w.Text, Fix: w.Fix})
 	}
 	groups.RolloutsErr = err
 	return groups

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // ssoCheckTimeout leaves time for the other checks if the identity provider does not respond.
@@ -24,6 +25,7 @@ func (s *StatusHandler) addSSOFinding(ctx context.Context, findings []doctor.Fin
 		Text: fmt.Sprintf("the identity provider at %s is reachable", client.Issuer())}
 	if err := client.Check(ctx); err != nil {
 		finding.Level, finding.Text = doctor.Warning, fmt.Sprintf("single sign-on does not work: %v", err)
+		finding.Code = reasoncode.RequestFailed
 		finding.Fix = "check admin.sso, the issuer and caFile in admin.oidc, and the bridge's network access to the provider"
 	}
 	findings = append(findings, finding)

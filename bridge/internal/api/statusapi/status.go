@@ -148,6 +148,7 @@ func (s *StatusHandler) listSessions(visibility identity.Visibility) []*adminv1.
 			Version:       sess.Agent.GetVersion(),
 			Capability:    sess.Agent.GetCapability(),
 			Outdated:      session.UpgradeReason(sess.Agent, s.Version),
+			OutdatedCode:  string(session.UpgradeCode(sess.Agent, s.Version)),
 			RemoteAddress: sess.RemoteAddr,
 			Since:         timestamppb.New(sess.StartedAt),
 			Accounts:      visibleAccounts,

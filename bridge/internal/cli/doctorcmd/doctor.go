@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/dsn"
 	"github.com/fairlead/fairlead/bridge/internal/profile"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -89,12 +90,7 @@ func runDoctor(o *cmdutil.Options, c *cobra.Command, flags doctorFlags) error {
 			errorCount++
 		}
 		if flags.showAll || f.Level == doctor.Fault || f.Level == doctor.Warning {
-			response.Findings = append(response.Findings, &adminv1.Finding{
-				Check: f.Check,
-				Level: string(f.Level),
-				Text:  f.Text,
-				Fix:   f.Fix,
-			})
+			response.Findings = append(response.Findings, f.ToProto())
 		}
 	}
 	if err := o.Print(c.OutOrStdout(), response,
@@ -141,21 +137,22 @@ func printFindings(w io.Writer, response *adminv1.DiagnoseResponse, all []doctor
 // finding if either the CLI or the bridge ran that check. If both skipped a check, it keeps the CLI's reason, which
 // comes first, unless that reason is that the check needs a bridge.
 func mergeFindings(findings []doctor.Finding) (merged []doctor.Finding) {
-	ran, skipReasons := map[string]bool{}, map[string]string{}
+	ran, skipReasons := map[string]bool{}, map[string]doctor.Finding{}
 	for _, f := range findings {
 		if f.Level != doctor.Skipped {
 			ran[f.Check] = true
-		} else if reason := skipReasons[f.Check]; reason == "" ||
-			strings.HasPrefix(reason, "requires a running bridge") {
-			skipReasons[f.Check] = f.Text
+		} else if first, found := skipReasons[f.Check]; !found || first.Code == reasoncode.BridgeRequired {
+			skipReasons[f.Check] = f
 		}
 	}
 	seen := map[doctor.Finding]bool{}
 	for _, f := range findings {
-		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check]) || seen[f] {
+		key := f
+		key.Code = "" // Older bridges send no code.
+		if f.Level == doctor.Skipped && (ran[f.Check] || f.Text != skipReasons[f.Check].Text) || seen[key] {
 			continue
 		}
-		seen[f] = true
+		seen[key] = true
 		merged = append(merged, f)
 	}
 	doctor.SortBySeverity(merged)
@@ -193,6 +190,7 @@ func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) (
 		return []doctor.Finding{{
 			Check: "configuration",
 			Level: doctor.Fault,
+			Code:  reasoncode.InvalidConfiguration,
 			Text:  err.Error(),
 			Fix:   "correct the file; run \"fairlead-bridge config keys\" to list all settings, or see docs/bridge-configuration.md",
 		}}, ""
@@ -249,6 +247,7 @@ func checkBridge(ctx context.Context, o *cmdutil.Options, address string,
 			Level: doctor.Level(f.GetLevel()),
 			Text:  f.GetText(),
 			Fix:   f.GetFix(),
+			Code:  reasoncode.Parse(f.GetReasonCode()),
 		})
 	}
 	return findings, local.CacheMode, nil

@@ -48,12 +48,7 @@ func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
 	}
 	errorCount, response := 0, &adminv1.DiagnoseResponse{}
 	for _, f := range findings {
-		response.Findings = append(response.Findings, &adminv1.Finding{
-			Check: f.Check,
-			Level: string(f.Level),
-			Text:  f.Text,
-			Fix:   f.Fix,
-		})
+		response.Findings = append(response.Findings, f.ToProto())
 		if f.Level == doctor.Fault {
 			errorCount++
 		}

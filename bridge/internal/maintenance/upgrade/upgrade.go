@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -48,6 +49,7 @@ func checkConfig(file string) doctor.Finding {
 		return doctor.Finding{
 			Check: "configuration",
 			Level: doctor.Fault,
+			Code:  reasoncode.InvalidConfiguration,
 			Text:  "this version cannot start with the current configuration: " + err.Error(),
 			Fix:   "correct the configuration before you upgrade; see docs/bridge-configuration.md for the supported settings",
 		}
@@ -56,6 +58,7 @@ func checkConfig(file string) doctor.Finding {
 		return doctor.Finding{
 			Check: "configuration",
 			Level: doctor.Warning,
+			Code:  reasoncode.Outdated,
 			Text:  "the configuration is valid for this version, with warnings: " + strings.Join(cfg.Notes, "; "),
 		}
 	}
@@ -82,6 +85,7 @@ func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Findi
 	}
 	if problem != "" {
 		schema.Level, schema.Text, schema.Fix = doctor.Fault, consequence+", because "+problem, fix
+		schema.Code = reasoncode.Forbidden
 	}
 	findings = append(findings, schema)
 	bridges, err := s.RunningBridges(ctx)
@@ -100,7 +104,7 @@ func checkSchema(pending []string, newer int64) doctor.Finding {
 	f := doctor.Finding{Check: "tables", Level: doctor.OK, Text: "the database schema is up to date"}
 	switch {
 	case newer > 0:
-		f.Level = doctor.Warning
+		f.Level, f.Code = doctor.Warning, reasoncode.Outdated
 		f.Text = fmt.Sprintf(
 			"the database schema (version %d) is newer than this release; bridges of this release can run on it and ignore the additions", newer)
 	case len(pending) > 0:
@@ -122,6 +126,7 @@ func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 		findings = append(findings, doctor.Finding{
 			Check: "agents",
 			Level: doctor.Fault,
+			Code:  reasoncode.Unsupported,
 			Fix:   "upgrade this agent before the bridges",
 			Text: fmt.Sprintf("agent %s (version %s) is too old and would be rejected by upgraded bridges",
 				a.Name, a.Version),
