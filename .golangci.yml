@@ -85,7 +85,7 @@ linters:
           allow:
             - github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$
             - github.com/fairlead/fairlead/bridge/internal/api/admin$
-            - github.com/fairlead/fairlead/bridge/internal/api/respond$
+            - github.com/fairlead/fairlead/bridge/internal/apierror$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$

@@ -11,11 +11,14 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // singleGroupPath stands for the path of a group that is not part of a configuration file.
 const singleGroupPath = "group"
+
+var settingPathPattern = regexp.MustCompile(`^\w+($|[.\[])`)
 
 // ParseGroup parses one group from JSON, in the format of an accounts.groups entry.
 func ParseGroup(definition string) (g Group, err error) {
@@ -24,7 +27,12 @@ func ParseGroup(definition string) (g Group, err error) {
 		// Remove the line number and list index from the error. They refer to the generated list above, and mean
 		// nothing to a user.
 		positions := strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "")
-		return g, errors.New(positions.Replace(err.Error()))
+		message := positions.Replace(err.Error())
+		// The decoder formats a problem with a setting as "PATH: DESCRIPTION".
+		if path, description, found := strings.Cut(message, ": "); found && settingPathPattern.MatchString(path) {
+			return g, &groupspec.FieldError{Field: path, Description: description}
+		}
+		return g, errors.New(message)
 	}
 	if len(list) != 1 {
 		return g, errors.New("expected exactly one group")

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/humantime"
@@ -153,7 +154,7 @@ func (c *Console) handleSetGroup(req *pageRequest) error {
 func (c *Console) submitGroupForm(req *pageRequest, p *groupFormPage, confirmedDigest string) error {
 	d, invalid := applyGroupInputs(p.base, p.FormValues)
 	if invalid != nil {
-		p.setError(invalid.key + ": " + invalid.problem)
+		p.setFieldError(invalid.key, invalid.problem)
 		return c.renderGroupForm(req, http.StatusBadRequest, p)
 	}
 	request, err := d.ToSetGroupRequest()
@@ -197,7 +198,9 @@ func digestOf(parts ...string) string {
 
 // renderGroupError shows the form again, with the user's input and the reason why the API rejected it.
 func (c *Console) renderGroupError(req *pageRequest, p *groupFormPage, err error) error {
-	p.setError(errorMessage(err))
+	p.ErrorMessage = errorMessage(err)
+	detail := apierror.Detail(err)
+	p.setFieldError(detail.GetField(), detail.GetDescription())
 	switch code := connect.CodeOf(err); {
 	case code == connect.CodeAlreadyExists:
 		p.NameIsTaken, p.InvalidKey = true, "name"
@@ -229,15 +232,13 @@ func (p *groupFormPage) rebase(current managedGroup) {
 	p.base, p.Revision, p.ErrorMessage = current.Settings, current.GetRevision(), ""
 }
 
-// setError sets the error message. If the message starts with the key of a setting, setError marks that input and uses
-// its label instead.
-func (p *groupFormPage) setError(message string) {
-	p.ErrorMessage = message
-	problem := strings.TrimPrefix(message, "nothing was changed: ")
+// setFieldError marks the input for a setting's path, such as "waves[0].soak", and shows the problem with the input's
+// label. It does nothing if the setting has no input.
+func (p *groupFormPage) setFieldError(path, problem string) {
 	for _, input := range append(groupInputs(), groupInput{Key: "name", Label: "Name"}) {
-		rest, found := strings.CutPrefix(problem, input.Key)
-		if found && rest != "" && strings.ContainsRune(":[.", rune(rest[0])) {
-			p.InvalidKey, p.ErrorMessage = input.Key, input.Label+rest
+		rest, found := strings.CutPrefix(path, input.Key)
+		if found && (rest == "" || rest[0] == '[' || rest[0] == '.') {
+			p.InvalidKey, p.ErrorMessage = input.Key, input.Label+rest+": "+problem
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/rejected"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/polls"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -276,6 +277,6 @@ func (l *AccountsHandler) releasedAccounts() (list []*adminv1.Account) {
 }
 
 func accountNotFoundError(name string) error {
-	return connect.NewError(connect.CodeNotFound,
+	return apierror.NotFound(reasoncode.AccountNotFound,
 		fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
 }

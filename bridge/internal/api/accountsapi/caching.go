@@ -13,6 +13,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -96,7 +98,7 @@ func (c *CachingHandler) ResumeAccount(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	if !found {
-		return nil, connect.NewError(connect.CodeNotFound,
+		return nil, apierror.NotFound(reasoncode.AccountNotPaused,
 			fmt.Errorf("account %q is not paused or released; run \"fairlead account list --state paused\" to list paused accounts",
 				name))
 	}

@@ -11,8 +11,10 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/session"
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -59,7 +61,8 @@ func (s *AgentsHandler) Disconnect(ctx context.Context, agent string) (uint32, e
 		return 0, respond.Unavailable(err)
 	}
 	if n == 0 {
-		return 0, connect.NewError(connect.CodeNotFound, fmt.Errorf("agent %q is not connected to any bridge", agent))
+		return 0, apierror.NotFound(reasoncode.AgentNotFound,
+			fmt.Errorf("agent %q is not connected to any bridge", agent))
 	}
 	return uint32(n), nil
 }

@@ -7,8 +7,10 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Authorize returns nil if the caller may manage the named group, and a Connect error otherwise. An operator may
@@ -21,7 +23,7 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 	}
 	spec, found := g.Registry.Find(name)
 	if !found || !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
-		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
+		return apierror.NotFound(reasoncode.GroupNotFound, fmt.Errorf("group %q not found", name))
 	}
 	return newGroupAuthorizer(ctx)(spec)
 }

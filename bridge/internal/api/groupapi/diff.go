@@ -9,9 +9,11 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/group/compare"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -29,7 +31,7 @@ func (g *GroupsHandler) DiffManifests(ctx context.Context,
 		case err != nil:
 			return nil, err
 		case !isGroup && complete:
-			return nil, connect.NewError(connect.CodeNotFound,
+			return nil, apierror.NotFound(reasoncode.AccountNotFound,
 				fmt.Errorf(`account or group %q not found; run "fairlead account list" or "fairlead group list"`, name))
 		case !isGroup:
 			return nil, respond.Unavailable(errors.New("the bridge has not loaded all accounts yet"))
@@ -65,7 +67,7 @@ func withCaller(ctx context.Context) context.Context {
 func comparisonError(err error) error {
 	switch {
 	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
-		return connect.NewError(connect.CodeNotFound, err)
+		return notFoundError(err)
 	case errors.Is(err, compare.ErrInvalidManifests):
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, compare.ErrNothingDeployed), errors.Is(err, compare.ErrEmptyGroup):

@@ -11,10 +11,14 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/group"
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -106,7 +110,7 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	switch {
 	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
-		return nil, connect.NewError(connect.CodeNotFound, err)
+		return nil, notFoundError(err)
 	case err != nil:
 		return nil, respond.Unavailable(err)
 	}
@@ -151,6 +155,17 @@ func (g *GroupsHandler) DeleteGroup(ctx context.Context,
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
 }
 
+// notFoundError returns the Connect error for an unknown group, member or rollout.
+func notFoundError(err error) error {
+	switch {
+	case errors.Is(err, journal.ErrNoRollout):
+		return apierror.NotFound(reasoncode.RolloutNotFound, err)
+	case errors.Is(err, registry.ErrNoMember):
+		return apierror.NotFound(reasoncode.MemberNotFound, err)
+	}
+	return apierror.NotFound(reasoncode.GroupNotFound, err)
+}
+
 // toConnectError maps the error from a group change to a Connect error. It returns nil for nil.
 func toConnectError(err error) error {
 	switch {
@@ -163,6 +178,10 @@ func toConnectError(err error) error {
 	case errors.Is(err, store.ErrGroupChanged), errors.Is(err, registry.ErrStaleRevision):
 		return connect.NewError(connect.CodeAborted, err)
 	case errors.Is(err, registry.ErrInvalidDefinition):
+		if invalid, ok := errors.AsType[*groupspec.FieldError](err); ok {
+			return apierror.New(connect.CodeInvalidArgument, err, &adminv1.ErrorDetail{
+				ReasonCode: string(reasoncode.InvalidField), Field: invalid.Field, Description: invalid.Description})
+		}
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	case errors.Is(err, registry.ErrDefinedInConfig), errors.Is(err, registry.ErrUnreadableDefinition):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -170,7 +189,7 @@ func toConnectError(err error) error {
 		return connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf(`%w; wait for it to finish, or stop it with "fairlead group abort"`, err))
 	case errors.Is(err, registry.ErrNoDynamicGroup):
-		return connect.NewError(connect.CodeNotFound, err)
+		return notFoundError(err)
 	}
 	return respond.Unavailable(err)
 }

@@ -114,7 +114,7 @@ func (g *GroupsHandler) AbortRollouts(ctx context.Context,
 func rolloutError(err error) error {
 	switch {
 	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, journal.ErrNoRollout):
-		return connect.NewError(connect.CodeNotFound, err)
+		return notFoundError(err)
 	case errors.Is(err, restore.ErrCannotRollBack):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -15,8 +15,10 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/trust"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -106,7 +108,7 @@ func (i *IdentitiesHandler) RevokeToken(ctx context.Context,
 	}
 	err := i.Tokens.Revoke(ctx, r.Msg.GetId())
 	if errors.Is(err, identity.ErrTokenNotFound) {
-		return nil, connect.NewError(connect.CodeNotFound,
+		return nil, apierror.NotFound(reasoncode.TokenNotFound,
 			fmt.Errorf(`%w; run "fairlead token list" to see existing tokens`, err))
 	}
 	if err != nil {

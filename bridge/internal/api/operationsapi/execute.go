@@ -11,10 +11,12 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -89,7 +91,7 @@ func (o *OperationsHandler) selectRunner(ctx context.Context, name string) (Runn
 	case isGroup:
 		return o.GroupRunner, nil
 	case complete:
-		return nil, connect.NewError(connect.CodeNotFound,
+		return nil, apierror.NotFound(reasoncode.AccountNotFound,
 			fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
 	}
 	return o.Runner, nil

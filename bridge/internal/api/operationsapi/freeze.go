@@ -15,8 +15,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -146,7 +148,7 @@ func (f *FreezeHandler) UnfreezeAccounts(ctx context.Context,
 	}
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(list, func(existing store.Freeze) bool { return existing.Pattern == pattern }) {
-			return nil, connect.NewError(connect.CodeNotFound,
+			return nil, apierror.NotFound(reasoncode.FreezeNotFound,
 				fmt.Errorf("pattern %q is not frozen; nothing was changed%s", pattern, coveringFreezesHint(list, pattern)))
 		}
 	}

@@ -12,10 +12,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -53,7 +55,7 @@ func selectAccounts(ctx context.Context, account string) (s inventory.Selection,
 	caller, visibility := admin.CallerFromContext(ctx), admin.VisibilityFromContext(ctx)
 	if account != "" {
 		if visibility.Excludes(account) {
-			return s, connect.NewError(connect.CodeNotFound,
+			return s, apierror.NotFound(reasoncode.AccountNotFound,
 				fmt.Errorf(`account %q not found; run "fairlead account list" to see your accounts`, account))
 		}
 		if !canView(ctx, account) {

@@ -9,8 +9,10 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
 	"github.com/fairlead/fairlead/bridge/internal/inventory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	"github.com/fairlead/fairlead/proto/cats"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -74,7 +76,7 @@ func (v *ApplicationsHandler) readRow(ctx context.Context, account string, key c
 			return rows[i], nil
 		}
 	}
-	return store.RowBody{}, connect.NewError(connect.CodeNotFound,
+	return store.RowBody{}, apierror.NotFound(reasoncode.ResourceNotFound,
 		fmt.Errorf("%s is not in the cache of account %q; it may have been deleted", key, account))
 }
 

@@ -10,8 +10,11 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/apierror"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/discovery"
 	"github.com/fairlead/fairlead/internal/netproxy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // The exit codes, as documented in docs/operate.md and "fairlead help exit-codes".
@@ -29,6 +32,8 @@ const (
 type ExitError struct {
 	Code    int
 	Message string
+	// Reason identifies what the admin API did not find. It is empty for other errors.
+	Reason reasoncode.Code
 }
 
 func (f *ExitError) Error() string { return f.Message }
@@ -127,7 +132,8 @@ func (o *Options) ExplainError(err error) error {
 	case code == connect.CodeUnavailable:
 		return NewError(ExitUnreachable, rpcErr.Message())
 	case code == connect.CodeNotFound:
-		return NewError(ExitNotFound, rpcErr.Message())
+		return &ExitError{Code: ExitNotFound, Message: rpcErr.Message(),
+			Reason: legacy.NotFoundCode(apierror.Detail(err).GetReasonCode(), rpcErr.Message())}
 	case code == connect.CodeInvalidArgument:
 		return NewError(ExitUsage, rpcErr.Message())
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -58,8 +58,7 @@ The exit code is 0 only if every changed cluster was restored and is healthy.`,
 func rollBack(o *cmdutil.Options, c *cobra.Command, request *adminv1.RollBackRolloutRequest) error {
 	o.ProgressMessage = "rolling back group " + request.GetGroup()
 	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.RollBackRollout, request)
-	if exitErr := new(cmdutil.ExitError); errors.As(err, &exitErr) &&
-		strings.Contains(exitErr.Message, "no such group") {
+	if exitErr := new(cmdutil.ExitError); errors.As(err, &exitErr) && exitErr.Reason == reasoncode.GroupNotFound {
 		return groupNotFoundError(request.GetGroup())
 	}
 	if err != nil {

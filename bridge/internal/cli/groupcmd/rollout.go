@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -50,7 +50,7 @@ func explainNotFound(err error, group, id string) error {
 	switch {
 	case !errors.As(err, &exitErr) || exitErr.Code != cmdutil.ExitNotFound:
 		return err
-	case id != "" && strings.Contains(exitErr.Message, "has no rollout"):
+	case id != "" && exitErr.Reason == reasoncode.RolloutNotFound:
 		return cmdutil.NewError(cmdutil.ExitNotFound,
 			fmt.Sprintf(`%s; run "fairlead group show %s" to list its rollouts`, exitErr.Message, shell.Quote(group)))
 	}

@@ -104,6 +104,11 @@ func (s *Spec) MarkSet(key string) {
 	}
 }
 
+// FieldError is a problem with one setting of a group. Field is the setting's path, such as "waves[0].soak".
+type FieldError struct{ Field, Description string }
+
+func (e *FieldError) Error() string { return e.Field + ": " + e.Description }
+
 // Validate returns the problems of the spec. others lists the other groups, whose names must differ. Each error begins
 // with the invalid key. The syntax of account patterns is not checked here, because package config validates all
 // patterns in one place.
