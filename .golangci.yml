@@ -73,7 +73,6 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/api/respond$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$
-            - github.com/fairlead/fairlead/bridge/internal/legacy$
             - github.com/fairlead/fairlead/bridge/internal/store$
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "the admin server does not import the handlers that it serves"}
@@ -86,6 +85,7 @@ linters:
             - github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth$
             - github.com/fairlead/fairlead/bridge/internal/api/admin$
             - github.com/fairlead/fairlead/bridge/internal/apierror$
+            - github.com/fairlead/fairlead/bridge/internal/legacy$
             - github.com/fairlead/fairlead/bridge/internal/identity$
             - github.com/fairlead/fairlead/bridge/internal/identity/join$
             - github.com/fairlead/fairlead/bridge/internal/identity/sso$

@@ -105,7 +105,7 @@ func (c *Console) handleAccount(req *pageRequest) error {
 			return err
 		},
 		"changes": func(ctx context.Context) error {
-			r, err := c.api.ListAudit(ctx, connect.NewRequest(&adminv1.ListAuditRequest{Target: name, Limit: 10}))
+			r, err := c.listAudit(ctx, connect.NewRequest(&adminv1.ListAuditRequest{Target: name, Limit: 10}))
 			if err == nil {
 				p.AuditEntries = r.Msg.GetEntries()
 			}

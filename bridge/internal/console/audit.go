@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -9,7 +10,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -47,14 +50,14 @@ func (p auditPage) NewestURL() string { return p.urlWith("before", "") }
 // Action returns the display text for an entry's action. Unlike auditActionLabel, it distinguishes a dry run from a
 // change.
 func (auditPage) Action(e *adminv1.AuditEntry) string {
-	switch action, detail := e.GetAction(), e.GetDetail(); {
-	case action == "group.sync" && strings.HasSuffix(detail, " dryRun=true"):
+	switch action := e.GetAction(); {
+	case action == "group.sync" && e.GetDryRun():
 		return "Preview sync of"
-	case action == "group.sync" && strings.HasPrefix(detail, "noWait=true "):
+	case action == "group.sync" && e.GetNoWait():
 		return "Start sync of"
-	case action == "group.rollback" && strings.Contains(detail, " dryRun=true "):
+	case action == "group.rollback" && e.GetDryRun():
 		return "Preview rollback of"
-	case action == "group.rollback" && strings.HasPrefix(detail, "noWait=true "):
+	case action == "group.rollback" && e.GetNoWait():
 		return "Start rollback of"
 	}
 	return auditActionLabel(e.GetAction())
@@ -63,12 +66,10 @@ func (auditPage) Action(e *adminv1.AuditEntry) string {
 // ResultURL returns the page with the result of a sync or rollback that an entry only started. It returns "" for all
 // other entries.
 func (auditPage) ResultURL(e *adminv1.AuditEntry) string {
-	detail, isStart := strings.CutPrefix(e.GetDetail(), "noWait=true ")
-	if !isStart || isDryRun(e) || e.GetAction() != "group.sync" && e.GetAction() != "group.rollback" {
+	if !e.GetNoWait() || e.GetDryRun() {
 		return ""
 	}
-	first, _, _ := strings.Cut(detail, " ")
-	if id, found := strings.CutPrefix(first, "rollout="); found && id != "" {
+	if id := e.GetRolloutId(); id != "" {
 		return pagePath("rollouts", id)
 	}
 	return rolloutsURL(e.GetTarget(), "", "")
@@ -76,7 +77,20 @@ func (auditPage) ResultURL(e *adminv1.AuditEntry) string {
 
 // IsDenied reports whether the user lacked permission for the action.
 func (auditPage) IsDenied(e *adminv1.AuditEntry) bool {
-	return strings.HasPrefix(e.GetOutcome(), connect.CodePermissionDenied.String())
+	return e.GetOutcomeCode() == string(reasoncode.PermissionDenied)
+}
+
+// listAudit calls ListAudit, and completes the entries of older bridges, which the API returns as they were recorded.
+func (c *Console) listAudit(ctx context.Context,
+	request *connect.Request[adminv1.ListAuditRequest]) (*connect.Response[adminv1.ListAuditResponse], error) {
+	r, err := c.api.ListAudit(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range r.Msg.GetEntries() {
+		legacy.CompleteAuditEntry(e)
+	}
+	return r, nil
 }
 
 func (c *Console) handleAudit(req *pageRequest) error {
@@ -85,7 +99,7 @@ func (c *Console) handleAudit(req *pageRequest) error {
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	r, err := c.api.ListAudit(req.Context(), connect.NewRequest(request))
+	r, err := c.listAudit(req.Context(), connect.NewRequest(request))
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 		"applications": c.loadUnhealthyApplications(&applications, ""),
 		"rollouts": loadInto(&rollouts, c.api.ListRollouts,
 			&adminv1.ListRolloutsRequest{AllGroups: true, Limit: maxRecentRollouts}),
-		"audit": loadInto(&audit, c.api.ListAudit,
+		"audit": loadInto(&audit, c.listAudit,
 			&adminv1.ListAuditRequest{Limit: maxChangeCandidates, SinceSeconds: period}),
 		"operations": loadInto(&operations, c.api.ListOperations,
 			&adminv1.ListOperationsRequest{Mutations: true, Limit: maxChangeCandidates, SinceSeconds: period}),

@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -58,12 +57,5 @@ func isEffectiveChange(e *adminv1.AuditEntry) bool {
 	case "log.level":
 		return e.GetOutcome() == "ok" && e.GetTarget() != ""
 	}
-	return e.GetOutcome() == "ok" && !isDryRun(e)
-}
-
-// isDryRun reports whether an audit log entry is a dry run. It checks the action too, because the detail of other
-// actions can contain text from users.
-func isDryRun(e *adminv1.AuditEntry) bool {
-	return slices.Contains([]string{"dynamic.change", "dynamic.put", "group.rollback", "group.sync"}, e.GetAction()) &&
-		slices.Contains(strings.Fields(e.GetDetail()), "dryRun=true")
+	return e.GetOutcome() == "ok" && !e.GetDryRun()
 }

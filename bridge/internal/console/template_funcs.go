@@ -53,7 +53,6 @@ var templateFuncs = template.FuncMap{
 	"user":        userLabel,
 
 	"imageChange": describeImageChange,
-	"isDryRun":    isDryRun,
 	"rolloutMark": rolloutMark,
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -36,11 +37,11 @@ func NewAuditor(auditStore AuditStore, bridge string, log *slog.Logger) *Auditor
 // AuthorizeRequest returns the change that a request makes, or nil for a read. It returns an error if the caller lacks
 // permission. An interceptor calls it for unary procedures. Streaming handlers must call it themselves.
 func (a *Auditor) AuthorizeRequest(ctx context.Context, procedure string, message any) (*AccessDecision, error) {
-	c := classifyRequest(CallerFromContext(ctx), procedure, message)
+	c := decideAccess(CallerFromContext(ctx), procedure, message)
 	if err := a.Authorize(ctx, c); err != nil {
 		return c, err
 	}
-	return c, a.authorizeScope(ctx, procedure, isScopeAware(message))
+	return c, a.authorizeScope(ctx, procedure, findAccessRule(procedure).scope == teamScope)
 }
 
 // Authorize returns an error, and records the denial, if the caller may not make the change. A nil change is a read,
@@ -72,23 +73,30 @@ func (a *Auditor) Record(ctx context.Context, c *AccessDecision, err error) {
 	if c == nil {
 		return
 	}
-	caller, outcome := CallerFromContext(ctx), "ok"
+	caller, outcome, code := CallerFromContext(ctx), "ok", reasoncode.Succeeded
 	if err != nil {
-		outcome = err.Error()
+		outcome, code = err.Error(), reasoncode.Failed
+	}
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		code = reasoncode.PermissionDenied
 	}
 	a.log.Info("audit", "actor", caller.Actor(), "role", string(caller.Role), "remote", caller.remoteHost, "action",
 		c.Action, "target", c.Target, "detail", c.Detail, "outcome", outcome)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditWriteTimeout)
 	defer cancel()
 	writeErr := a.store.AddAuditEntry(ctx, store.AuditEntry{
-		Actor:   truncate.Text(caller.Actor(), 255),
-		Role:    string(caller.Role),
-		Remote:  truncate.Text(caller.remoteHost, 64),
-		Bridge:  truncate.Text(a.bridgeName, 190),
-		Action:  truncate.Text(c.Action, 64),
-		Target:  truncate.Text(c.Target, maxTargetLength),
-		Detail:  truncate.Text(c.Detail, 2048),
-		Outcome: truncate.Text(outcome, 1024),
+		Actor:       truncate.Text(caller.Actor(), 255),
+		Role:        string(caller.Role),
+		Remote:      truncate.Text(caller.remoteHost, 64),
+		Bridge:      truncate.Text(a.bridgeName, 190),
+		Action:      truncate.Text(c.Action, 64),
+		Target:      truncate.Text(c.Target, maxTargetLength),
+		Detail:      truncate.Text(c.Detail, 2048),
+		Outcome:     truncate.Text(outcome, 1024),
+		OutcomeCode: code,
+		DryRun:      c.dryRun,
+		NoWait:      c.noWait,
+		RolloutID:   truncate.Text(c.rolloutID, 64),
 	})
 	if writeErr != nil {
 		a.log.Warn("failed to write to the audit trail; the entry is recorded only in this log", "action", c.Action,
@@ -128,6 +136,10 @@ func (a *Auditor) ListAudit(ctx context.Context,
 			Target:        e.Target,
 			Detail:        e.Detail,
 			Outcome:       e.Outcome,
+			OutcomeCode:   string(e.OutcomeCode),
+			DryRun:        e.DryRun,
+			NoWait:        e.NoWait,
+			RolloutId:     e.RolloutID,
 		})
 	}
 	return connect.NewResponse(response), nil

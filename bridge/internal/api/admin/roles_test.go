@@ -6,25 +6,39 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/fairlead/fairlead/bridge/internal/identity"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// A procedure that classifyRequest does not list requires the operator role, and is audited under its path.
-func TestClassifyRequest_CoversEveryProcedure(t *testing.T) {
+const servicePath = "/fairlead.admin.v1.AdminService/"
+
+func TestAccessRules_CoverEveryProcedure(t *testing.T) {
 	viewer := Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleViewer}}
-	const unknownProcedure = "not in the table"
 	methods := adminv1.File_fairlead_admin_v1_admin_proto.Services().ByName("AdminService").Methods()
+	if len(accessRules) != methods.Len() {
+		t.Errorf("got %d rules for %d procedures", len(accessRules), methods.Len())
+	}
 	for i := range methods.Len() {
-		request, err := protoregistry.GlobalTypes.FindMessageByName(methods.Get(i).Input().FullName())
-		if err != nil {
-			t.Fatal(err)
+		requestType, err := protoregistry.GlobalTypes.FindMessageByName(methods.Get(i).Input().FullName())
+		must.NoError(t, err)
+		procedure, request := servicePath+string(methods.Get(i).Name()), requestType.New().Interface()
+		d := decideAccess(viewer, procedure, request)
+		if d != nil && (d.Allowed || d.RequiredPermission == noRuleMessage) {
+			t.Errorf("%s has no rule, or a viewer may call it: %+v", procedure, *d)
 		}
-		c := classifyRequest(viewer, unknownProcedure, request.New().Interface())
-		if c != nil && (c.Action == unknownProcedure || c.Allowed || c.RequiredPermission == "") {
-			t.Errorf("%s: %+v", methods.Get(i).Name(), *c)
+		if action, _, _ := describeRequest(procedure, request); (d == nil) != (action == procedure) {
+			t.Errorf("%s must have an audit action if and only if it requires a permission", procedure)
 		}
 	}
-	if c := classifyRequest(viewer, unknownProcedure, nil); c == nil || c.Action != unknownProcedure || c.Allowed {
-		t.Errorf("an unknown call: %+v", c)
+}
+
+func TestDecideAccess_DeniesUnknownProcedureOrRequest(t *testing.T) {
+	operator := Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleOperator}}
+	for _, procedure := range []string{"", "GetStatus", "/other.Service/GetStatus", servicePath + "Unknown",
+		servicePath + "PauseAccount"} {
+		d := decideAccess(operator, procedure, &adminv1.GetStatusRequest{})
+		if d == nil || d.Allowed || d.Action != procedure {
+			t.Errorf("%q: got %+v, want a denial that is audited under the procedure", procedure, d)
+		}
 	}
 }
