@@ -218,6 +218,7 @@ func testPostgresPrivileges(t *testing.T, d *storetest.DB) {
 	must.NoError(t, err)
 	expectError(t, errors.New(strings.Join(found.Denied, ", ")), "CREATE on the schema public",
 		"ownership of fairlead_account (its owner is "+d.Name+")", "DELETE on cats_v1_applications")
+	expectError(t, errors.New(strings.Join(found.DeniedWithoutCache, ", ")), "DELETE on fairlead_account")
 	d.Exec(t, "GRANT "+d.Name+" TO stranger")
 	if found, err := s.Diagnose(t.Context()); err != nil || len(found.Denied) > 0 {
 		t.Errorf("after the fix: %+v, %v", found, err)
