@@ -50,7 +50,8 @@ func run(ctx context.Context) error {
 		options.Cluster = testenv.FastestCluster
 	}
 	if err := testenv.CheckClouddriver(ctx, options.Clouddriver, os.Stderr); testenv.IsClouddriverMissing(err) {
-		fmt.Fprintln(os.Stderr, err)
+		// "prepare demo" has already explained how to provide a Clouddriver.
+		printStep("spinnaker", "Running without Clouddriver, which was not found.")
 		options.Clouddriver = testenv.NoClouddriver
 	} else if err != nil {
 		return err
