@@ -40,18 +40,33 @@ func StartDatabase(t testing.TB, kind string, arguments ...string) *Database {
 	t.Helper()
 	ctx := t.Context()
 	cache := openCache(t)
-	dir := t.TempDir()
-	server, err := newDatabase(kind, filepath.Join(dir, "mysql"), true, arguments)
+	server, err := newDatabase(kind, databaseDir(t), true, arguments)
 	if err != nil {
 		t.Fatal(err)
 	}
 	spec, err := server.install(ctx, cache)
 	SkipIfMissing(t, "a database", err)
-	p := startForTest(t, filepath.Join(dir, "processes"), spec)
+	p := startForTest(t, filepath.Join(t.TempDir(), "processes"), spec)
 	if err := server.awaitReady(ctx, p); err != nil {
 		t.Fatal(err)
 	}
 	return &Database{DSN: server.dsn(adminUser), MariaDB: kind == MariaDBDatabase, PID: p.PID, Log: p.Log}
+}
+
+// databaseDir returns a directory for one test's server. The test runner sets FAIRLEAD_TEST_DATABASE_DIR to a directory
+// in memory.
+func databaseDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp(os.Getenv("FAIRLEAD_TEST_DATABASE_DIR"), "fairlead-database-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
 }
 
 // RowsChanged returns the number of rows inserted, changed or deleted in each table since the server started. It omits

@@ -44,6 +44,11 @@ func run(ctx context.Context, args []string) error {
 	if runner.Plan, err = plan.Only(args[1:]); err != nil {
 		return err
 	}
-	fmt.Println("== make", args[0], "with", strings.Join(plan.Env, " "))
+	if args[0] != "check" { // A new directory for each run would invalidate the cached results of that tier.
+		env, cleanup := testrun.DatabasesInMemory("/dev/shm")
+		defer cleanup()
+		runner.Plan.Env = append(runner.Plan.Env, env...)
+	}
+	fmt.Println("== make", args[0], "with", strings.Join(runner.Plan.Env, " "))
 	return runner.Run(ctx, os.Stdout)
 }
