@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestCompletion_ScriptsHaveValidSyntax(t *testing.T) {
@@ -99,14 +100,7 @@ func TestListCommands_SupportAllOutputFormats(t *testing.T) {
 func countLines(text string) int { return strings.Count(text, "\n") }
 
 func TestInterrupt_StopsBlockedCommand(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "fairlead")
-	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program,
-		"../../cmd/fairlead")
-	// Inheriting CGO_ENABLED=1 from a race build would recompile every package.
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := testenv.Program(t, testenv.CLIProgram)
 	// This bridge accepts requests and never responds.
 	received := make(chan struct{}, 1)
 	bridge := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
