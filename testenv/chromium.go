@@ -14,6 +14,10 @@ func Axe(t testing.TB) string {
 	return file
 }
 
+// UnusedChromiumFeatures is a value for --disable-features. Even a headless browser preloads its own user interface,
+// which takes most of the CPU time of its startup. Chromium ignores the names that it does not know.
+const UnusedChromiumFeatures = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI"
+
 // Chromium returns the path of a browser, and installs it if necessary. It skips the test if no browser is available.
 func Chromium(t testing.TB) string {
 	t.Helper()

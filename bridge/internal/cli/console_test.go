@@ -133,6 +133,7 @@ func startChromium(t *testing.T) context.Context {
 	options := []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(testenv.Chromium(t)), chromedp.UserDataDir(t.TempDir()), chromedp.NoFirstRun,
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+		chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures),
 	}
 	for _, flag := range []string{"headless", "disable-gpu", "disable-background-networking",
 		"disable-component-update", "disable-sync"} {

@@ -174,7 +174,8 @@ func (f *fixture) startBrowser(token string) *browser {
 	f.t.Helper()
 	program, profile := testenv.Chromium(f.t), f.t.TempDir()
 	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(program), chromedp.UserDataDir(profile),
-		chromedp.WindowSize(1360, 900), chromedp.NoFirstRun}
+		chromedp.WindowSize(1360, 900), chromedp.NoFirstRun,
+		chromedp.Flag("disable-features", testenv.UnusedChromiumFeatures)}
 	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
 		"disable-component-update", "disable-sync", "hide-scrollbars"} {
 		options = append(options, chromedp.Flag(flag, true))
