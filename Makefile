@@ -5,11 +5,11 @@ SHELL := bash
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 
-# Every build without the race detector uses the same flags, so that nothing is compiled twice. testenv uses them too
-# (testenv/internal/build/compile.go). VCS stamping would rebuild every binary after each commit.
-export GOFLAGS := -buildvcs=false -trimpath
-export CGO_ENABLED := 0
+# Programs, tests and the linter use the same flags, so that nothing is compiled twice.
+# testenv/internal/build/flags.go has the same values, and explains them.
 tags := kustomize_disable_go_plugin_support
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(tags)
+export CGO_ENABLED := 0
 
 programs := fairlead-bridge fairlead fairlead-agent testenv
 # Only the command line selects steps, so that a stray environment variable cannot shorten a run.
@@ -38,7 +38,7 @@ bin/agent-fleet: package = ./agent/cmd/agent-fleet
 # Always run go build, which tracks its own dependencies.
 .PHONY: $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet)
 $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet):
-	@go build -tags '$(tags)' -o $@ $(package)
+	@GOGC=off GOMEMLIMIT=1GiB go build -ldflags=-w -o $@ $(package)
 
 .PHONY: plugin
 plugin: bin/prepare

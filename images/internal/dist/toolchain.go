@@ -31,7 +31,7 @@ type Toolchain struct {
 func goEnv(p Platform) []string {
 	return []string{
 		"GOOS=" + p.OS(), "GOARCH=" + p.Arch(), "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off", "GOEXPERIMENT=",
-		"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off",
+		"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -gcflags=all=-dwarf=false", "GOWORK=off",
 		"GOGC=400", // The compiler is faster with fewer garbage collections.
 	}
 }

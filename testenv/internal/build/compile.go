@@ -2,7 +2,6 @@ package build
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,17 +14,6 @@ import (
 	"strings"
 	"time"
 )
-
-// Flags returns the environment for all builds without the race detector. The Makefile exports the same values, so that
-// a package is compiled once for programs, tests and images. Build tags may differ: they only affect the packages whose
-// files they select.
-func Flags() []string {
-	return []string{"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off"}
-}
-
-// buildTags disables plugin loading in kubectl's libraries, which would make the linker keep everything that a plugin
-// could call.
-const buildTags = "kustomize_disable_go_plugin_support"
 
 // estimatedPackageDuration is the build time per package on two cores, including linking. It is used until the actual
 // rate is known.
@@ -94,8 +82,7 @@ func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cache
 			}
 			sources = append(sources, path)
 		}
-		key, err := Digest(sources, append(Flags(), p.Package, p.Flags, buildTags, version, runtime.GOOS,
-			runtime.GOARCH)...)
+		key, err := Digest(sources, append(Flags(), p.Package, p.Flags, version, runtime.GOOS, runtime.GOARCH)...)
 		if err != nil {
 			return nil, err
 		}
@@ -106,8 +93,8 @@ func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cache
 
 // build builds programs of one module.
 func (c *Cache) build(ctx context.Context, module string, programs []cachedProgram) error {
-	// Only one process builds a module at a time. See Programs.
-	unlock, err := c.lock(ctx, "compile-"+cmp.Or(filepath.Base(module), "project"))
+	// Only one build runs at a time, because modules share packages too. See Programs.
+	unlock, err := c.lock(ctx, "programs")
 	if err != nil {
 		return err
 	}
@@ -191,10 +178,10 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 		}
 		_, _ = io.Copy(io.Discard, reader)
 	}()
-	build := append([]string{"build", "-v", "-tags=" + buildTags, "-ldflags=-s -w", "-o", outDir + "/"},
+	env, parallel := BulkCompiler()
+	build := append([]string{"build", "-v", parallel, "-ldflags=-s -w", "-o", outDir + "/"},
 		append(flags, packages...)...)
-	// The compiler is faster with fewer garbage collections.
-	_, err = runWithStderr(ctx, module, append(Flags(), "GOGC=400"), writer, "go", build...)
+	_, err = runWithStderr(ctx, module, append(Flags(), env...), writer, "go", build...)
 	err = errors.Join(explainBuildError(err), writer.Close())
 	<-counted
 	return err
@@ -203,9 +190,11 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 // countStalePackages returns the number of packages that a build has to compile. It excludes main packages, which are
 // always stale.
 func (c *Cache) countStalePackages(ctx context.Context, module string, packages []string) (int, error) {
-	list := append([]string{"list", "-deps", "-tags=" + buildTags, "-f",
+	list := append([]string{"list", "-deps", "-f",
 		"{{if and .Stale (ne .Name \"main\")}}{{.ImportPath}}{{end}}"}, packages...)
-	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, module, Flags(), "go", list...)
+	// This command also downloads the modules, and by default only one for each core at a time.
+	env := append(Flags(), "GOMAXPROCS=16")
+	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, module, env, "go", list...)
 	return len(strings.Fields(out)), explainBuildError(err)
 }
 

@@ -72,7 +72,8 @@ func (c *Cache) PinnedTool(ctx context.Context, name string) (string, error) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			return err
 		}
-		env := append(Flags(), "GOBIN="+dir, "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH, "GOGC=400")
+		env := append(Flags(), "GOBIN="+dir, "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
+		env = append(env, CompilerEnv()...)
 		_, err := Run(ctx, c.Root, env, "go", "install", tool.source+"@v"+tool.version)
 		return explainBuildError(err)
 	})

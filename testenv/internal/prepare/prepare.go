@@ -23,9 +23,6 @@ type Part struct {
 	Programs []build.Program
 	// Prepare, if set, provides whatever is not in Programs.
 	Prepare func(ctx context.Context, cache *build.Cache) error
-	// Compiles reports whether Prepare may run the Go compiler. Such parts are built one at a time, after all Programs,
-	// because concurrent builds would each compile the packages that they share.
-	Compiles bool
 }
 
 // toolPart returns a part that finds or installs a system tool.
@@ -42,19 +39,19 @@ func Gate() []Part {
 	return []Part{
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.Kubectl(),
 			build.FastKubectl(), build.Embedded()}},
-		compilePart("control-plane", (*build.Cache).ControlPlane),
-		compilePart("node", (*build.Cache).Node),
-		compilePart("vault", (*build.Cache).VaultProgram),
-		compilePart("tools", (*build.Cache).Tools),
+		cachedPart("control-plane", (*build.Cache).ControlPlane),
+		cachedPart("node", (*build.Cache).Node),
+		cachedPart("vault", (*build.Cache).VaultProgram),
+		cachedPart("tools", (*build.Cache).Tools),
 		toolPart("mariadb", build.MariaDB()),
 		toolPart("postgres", build.Postgres()),
 		toolPart("pgbouncer", build.PgBouncer()),
 		toolPart("gcc", build.CCompiler()),
 		toolPart("chromium", build.Chromium()),
-		downloadPart("axe", (*build.Cache).Axe),
+		cachedPart("axe", (*build.Cache).Axe),
 		toolPart("java", build.Java()),
 		toolPart("maven", build.Maven()),
-		downloadPart("plugin", (*build.Cache).PluginJar),
+		cachedPart("plugin", (*build.Cache).PluginJar),
 		clouddriverPart(build.Host),
 		clouddriverPart(versions[len(versions)-1]),
 	}
@@ -65,8 +62,8 @@ func All() []Part {
 	parts := append(Gate(),
 		Part{Name: "kube", Programs: []build.Program{build.Kube(), build.Kwok()}},
 		Part{Name: "dex", Programs: []build.Program{build.Dex()}},
-		downloadPart("kwok-stages", (*build.Cache).KwokStages),
-		downloadPart("mysql8", (*build.Cache).MySQL),
+		cachedPart("kwok-stages", (*build.Cache).KwokStages),
+		cachedPart("mysql8", (*build.Cache).MySQL),
 		toolPart("redis", build.Redis()),
 	)
 	versions := build.ClouddriverVersions()
@@ -76,19 +73,12 @@ func All() []Part {
 	return parts
 }
 
-// downloadPart returns the part that get provides.
-func downloadPart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
+// cachedPart returns the part that get provides.
+func cachedPart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
 	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := get(cache, ctx)
 		return err
 	}}
-}
-
-// compilePart is like downloadPart, for a part that may run the Go compiler.
-func compilePart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
-	part := downloadPart(name, get)
-	part.Compiles = true
-	return part
 }
 
 // UserPrograms returns the programs that a user runs directly after the demo.
@@ -160,27 +150,17 @@ func Filter(parts []Part, names []string) ([]Part, error) {
 func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts []Part) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var programs []build.Program
-	var sequential []Part
 	for _, p := range parts {
 		programs = append(programs, p.Programs...)
-		switch {
-		case p.Compiles:
-			sequential = append(sequential, p)
-		case p.Prepare != nil:
+		if p.Prepare != nil {
 			group.Go(func() error { return runPart(ctx, cache, board, p.Name, p.Prepare) })
 		}
 	}
 	group.Go(func() error {
-		buildPrograms := func(ctx context.Context, cache *build.Cache) error {
+		return runPart(ctx, cache, board, "programs", func(ctx context.Context, cache *build.Cache) error {
 			_, err := cache.Programs(ctx, programs...)
 			return err
-		}
-		for _, p := range slices.Insert(sequential, 0, Part{Name: "programs", Prepare: buildPrograms}) {
-			if err := runPart(ctx, cache, board, p.Name, p.Prepare); err != nil {
-				return err
-			}
-		}
-		return nil
+		})
 	})
 	return group.Wait()
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
 // Plan is a tier: stages that run one after another.
@@ -75,10 +77,10 @@ func (g GoTest) command() []string {
 	command = append(command, "-json", "-vet=off", "-ldflags=-w", "-timeout="+packageTimeout.String(),
 		fmt.Sprintf("-p=%d", max(g.Parallel, 1)))
 	if !g.Cached {
-		command = append(command, "-count=1", "-exec=env -u GOGC")
+		command = append(command, "-count=1", "-exec=env -u GOGC -u GOMEMLIMIT")
 	}
 	if g.Race {
-		command = append(command, "-race", "-gcflags=all=-dwarf=false")
+		command = append(command, "-race")
 	}
 	if g.Run != "" {
 		command = append(command, "-run="+g.Run)
@@ -93,8 +95,8 @@ func (g GoTest) command() []string {
 func (g GoTest) env() []string {
 	var env []string
 	if !g.Cached {
-		// The compiler and the linker are faster with fewer garbage collections. -exec removes the setting for tests.
-		env = append(env, "GOGC=400")
+		// -exec removes these settings for the tests.
+		env = build.CompilerEnv()
 	}
 	if g.Race {
 		env = append(env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=100")
