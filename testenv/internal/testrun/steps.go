@@ -1,12 +1,13 @@
 package testrun
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
 const modulePath = "github.com/fairlead/fairlead"
@@ -17,9 +18,6 @@ const toolsPathScript = `tools=$(bin/prepare path tools); export PATH="$tools:$P
 // parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
 const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/session/agentmetrics " +
 	"bridge/internal/operations/kubectl bridge/internal/armory/settings"
-
-// modules returns the directories of the Go modules that hold the product and its tests.
-func modules() []string { return []string{".", "integration/install", "integration/operate", "images"} }
 
 // needsRace reports whether pkg may start goroutines. The two exceptions have tests that check that they start none.
 func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./proto/link" }
@@ -38,10 +36,10 @@ func racesInGate(pkg string) bool {
 // slowPackages are started first, so that the other packages run alongside them.
 func slowPackages() []string {
 	return []string{
-		"./bridge/internal/session", "./bridge/internal/cli", "./agent/internal/execute", "./agent",
-		"./bridge/internal/console", "./bridge", "./agent/internal/cluster", "./bridge/internal/cache",
-		"./bridge/internal/operations/peer", "./bridge/internal/store", "./proto/link", "./testenv/cmd/testenv",
-		"./agent/internal/fleet",
+		"./bridge/internal/console", "./bridge/internal/cli", "./agent/internal/execute", "./bridge/internal/session",
+		"./bridge", "./agent/internal/cluster", "./bridge/internal/store", "./bridge/internal/cache",
+		"./testenv/cmd/testenv", "./agent/internal/fleet", "./bridge/internal/operations/peer", "./agent",
+		"./agent/internal/session", "./proto/link", "./testenv/fakekube",
 	}
 }
 
@@ -90,18 +88,20 @@ func modulesStep() Step {
 xargs -0 -n1 go mod edit -json >/dev/null`}
 }
 
-func lintStep(dir string) Step {
-	name := "lint"
-	if dir != "." {
-		name += "-" + path.Base(dir)
-	}
-	// Cached findings have absolute paths, and the linter reads those files to apply exclusions. A cache shared with
-	// another checkout would make the result depend on that checkout.
-	const cache = `export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache"; `
-	return Step{
-		Name: name, Env: []string{"GOGC=300"},
-		Script: fmt.Sprintf(toolsPathScript+cache+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
-	}
+// lintStep checks all modules of testenv/lint.work in one run. The linter keys its cache by go.mod, so separate runs
+// would each analyze the standard library, client-go and gRPC again.
+//
+// Cached findings have absolute paths, and the linter reads those files to apply exclusions. A cache shared with
+// another checkout would make the result depend on that checkout.
+func lintStep() Step {
+	env, parallel := build.BulkCompiler()
+	return Step{Name: "lint", Env: []string{"GOGC=300", "GOMEMLIMIT=6GiB"}, Script: toolsPathScript + `
+export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache" GOWORK="$PWD/testenv/lint.work"
+patterns="./... ./images/... ./integration/install/... ./integration/operate/..."
+# The linter would download and compile the packages too, but with slower settings.
+GOMAXPROCS=16 go list -e -test $patterns >/dev/null
+` + strings.Join(env, " ") + " go list " + parallel + ` -deps -e -test -export $patterns >/dev/null
+golangci-lint run --allow-serial-runners $patterns`}
 }
 
 func javaLintStep() Step { return Step{Name: "lint-java", Script: "make -s lint-java"} }

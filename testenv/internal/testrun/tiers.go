@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"slices"
 
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
@@ -50,8 +49,8 @@ func gateTier(unit []string) Plan {
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
-			withRunPattern(suiteStep("node"), "^TestCanary_"), pluginStep(),
-			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), postgresGateStep(), packagerStep(),
+			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
+			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), packagerStep(),
 		}},
 	)}
 }
@@ -99,14 +98,11 @@ func soakTier(unit []string) Plan {
 
 // staticStages returns the stages that every tier but soak starts with. parts is the argument of bin/prepare.
 func staticStages(parts string) []Stage {
-	lint := []Step{{Name: "generated", Script: toolsPathScript + "proto/generate --check"}}
-	for _, dir := range modules() {
-		lint = append(lint, lintStep(dir))
-	}
+	generated := Step{Name: "generated", Script: toolsPathScript + "proto/generate --check"}
 	return []Stage{
 		{Required: true, Steps: []Step{formatStep(), modulesStep()}},
 		prepareStage(parts),
-		{Required: true, Steps: slices.Concat(lint, []Step{javaLintStep(), workflowLintStep()})},
+		{Required: true, Steps: []Step{generated, lintStep(), javaLintStep(), workflowLintStep()}},
 	}
 }
 

@@ -1,6 +1,7 @@
 package testrun
 
 import (
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -66,10 +67,7 @@ func TestTier_IncludesEverySuite(t *testing.T) {
 
 func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	gate, full := stepNames(tier(t, "test")), stepNames(tier(t, "test-all"))
-	for _, name := range []string{
-		"format", "generated", "lint", "lint-install", "lint-operate", "lint-java", "plugin", "compat", "mainjob",
-		"node",
-	} {
+	for _, name := range []string{"format", "generated", "lint", "lint-java", "plugin", "compat", "mainjob", "node"} {
 		if !slices.Contains(gate, name) {
 			t.Errorf("make test lacks step %s", name)
 		}
@@ -77,6 +75,20 @@ func TestTier_GateHasRequiredStepsAndTestAllIncludesThem(t *testing.T) {
 	for _, name := range gate {
 		if !slices.Contains(full, name) {
 			t.Errorf("make test-all lacks step %s", name)
+		}
+	}
+}
+
+func TestLintStep_IncludesEveryModuleWithTests(t *testing.T) {
+	packages, err := testPackages(repository)
+	must.NoError(t, err)
+	patterns := strings.Fields(strings.ReplaceAll(lintStep().Script, `"`, " "))
+	for _, pkg := range packages {
+		for dir := path.Clean(pkg); dir != "."; dir = path.Dir(dir) {
+			_, err := os.Stat(path.Join(repository, dir, "go.mod"))
+			if err == nil && !slices.Contains(patterns, "./"+dir+"/...") {
+				t.Errorf("the linter does not check %s: add %s to lintStep and to testenv/lint.work", pkg, dir)
+			}
 		}
 	}
 }
