@@ -20,6 +20,9 @@
 //
 // This package contains only the public API and the wiring. Bridge.build creates each component after its dependencies,
 // and Bridge.Run defines the startup and shutdown order. Features belong in the internal packages.
+//
+// Only Registry.SetRemovalListener is wired later, because the registry must notify sessions before it removes an
+// account.
 package bridge
 
 import (

@@ -7,6 +7,8 @@
 //   - No error contains the proxy's user name or password, or any text that the proxy sent.
 //   - The proxy resolves the target's host name.
 //   - The TLS settings of the target, such as a CA pin or a client certificate, do not apply to the proxy.
+//
+// gRPC's own proxy support is not used, because it ignores the proxy's scheme.
 package netproxy
 
 import (

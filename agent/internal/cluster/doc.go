@@ -25,4 +25,11 @@
 //   - Every wait ends with its context, and every goroutine exits before Run returns.
 //   - An account's requests are subject to its limits. Operations and inventory requests (discovery, lists and watches)
 //     have separate limits.
+//
+// The package does not trust what it remembers about a cluster:
+//   - Neither bookmarks nor resource versions reveal every silent watch, so the periodic check uses two hashes for each
+//     resource. A difference that no event explains causes a new list.
+//   - Discovery is revalidated with one conditional request every minute, and before an operation on a kind outside the
+//     built-in v1 APIs. Checking first means that a stale mapping never makes the agent repeat a change.
+//   - Denials are retried within a minute, and as soon as an operation succeeds in the same place.
 package cluster

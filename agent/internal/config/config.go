@@ -12,6 +12,11 @@
 //   - Secrets have the type Secret, which is redacted when printed, logged or marshaled.
 //
 // The package reads only files and the environment passed to Load. It starts no goroutines and keeps no state.
+//
+// The file follows Halyard's YAML rules, such as YAML 1.1 booleans and repeated equal keys. The bridge's configuration
+// is strict, so each has its own decoder on top of package yamltree.
+//
+// The package keeps its path, because released function signatures contain its types.
 package config
 
 import (

@@ -10,4 +10,9 @@
 //     because a wrong early failure is worse than a late one.
 //   - A message is one bounded line without pod names, addresses or counts. Probe output, termination messages and
 //     errors of container runtimes and volume plugins can contain Secret values, so they appear only in log lines.
+//
+// The agent keeps only hashes of resources, so the caller lists a workload's pods, and the events of those with a
+// problem. Timestamps have whole seconds, so ages are rounded down. For a pipeline, the agent limits ages to the time
+// since the stage's last change or first read, because only the agent sees all operations of a stage. A rollout also
+// limits them to its own wait.
 package diagnosis

@@ -8,4 +8,7 @@
 //   - An account is removed from Clouddriver only when a valid configuration no longer contains it.
 //   - Dynamic accounts are kept in memory only, and a configured account with the same name takes precedence.
 //   - Every goroutine ends before Run returns.
+//
+// New credentials for the same API server create a new transport. Requests use it immediately, and watches on the old
+// transport are closed.
 package fleet

@@ -7,6 +7,9 @@
 // The live heap is small, because lists are decoded one resource at a time and little is retained. By default, Go lets
 // the heap grow to twice that size and releases memory late. This package lowers the GC target, lowers it further
 // during lists, and frees memory after lists finish.
+//
+// The build tag kustomize_disable_go_plugin_support also lets the linker drop the unused functions of kubectl's
+// libraries.
 package memory
 
 import (

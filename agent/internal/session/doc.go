@@ -16,4 +16,9 @@
 // also has a reader and a writer for each stream.
 //
 // Session.mu guards the state machine and all inventories. No code sends, blocks or logs while holding it.
+//
+// A standby replica keeps records of its accounts, but sends nothing. It watches only the kinds that are slow to list,
+// and lists the others again after a failover (standby.go). Most API servers therefore see only one set of watches.
+//
+// explain_network.go matches gRPC's error texts, so check it when you upgrade gRPC.
 package session

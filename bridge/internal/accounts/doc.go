@@ -10,4 +10,13 @@
 //   - Names are case-sensitive, and two names never differ only in case.
 //   - The list is complete only after the first successful read from the database.
 //   - Changed fires, and the revision changes, exactly when something that is visible to Clouddriver changes.
+//
+// An account is removed from Clouddriver's list first, and its cached rows are deleted afterward. Its registry row
+// remains as a tombstone until every bridge has seen it, so a missing row means that the database was restored.
+//
+// A declaration has three forms. The agent's config.Account includes credentials. link.v1.Account is what the agent
+// sends and the registry stores. plugin.accountDefinition converts that to Clouddriver's ManagedAccount.
+//
+// While the Armory plugin still serves an account, the account is paused, even before its first attach
+// (armory_wait.go).
 package accounts

@@ -17,4 +17,7 @@
 //   - Writing the same state again changes no row.
 //
 // The writer keeps no copy of the cached resources, only its queue, table names and quota counters.
+//
+// Clouddriver trusts its cache, and one malformed row breaks the views of other accounts. The writer therefore stores
+// only manifests that have the expected structure.
 package cache

@@ -3,6 +3,8 @@
 // Every key is defined once, in the table in keys.go, from which the documentation is generated. Unknown keys are
 // rejected. Each key has an environment variable that overrides the file: FAIRLEAD_ followed by the key's path in
 // uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE.
+//
+// The package keeps its path, because released function signatures contain its types.
 package config
 
 import (

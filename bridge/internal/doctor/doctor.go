@@ -4,6 +4,8 @@
 // Each check inspects one field of a Target and is skipped if that field is not set. The same checks therefore work
 // with and without a running bridge. A running bridge provides a Target that includes its connected agents and plugin.
 // If the bridge does not start, the CLI builds a Target from the configuration file.
+//
+// The package keeps its path, because released function signatures contain its types.
 package doctor
 
 import (

@@ -8,4 +8,8 @@
 // An agent presents an enrollment token, whose patterns select the accounts that it may serve. The database stores only
 // token hashes. A plugin that connects over a network presents a certificate. Each plugin certificate has an associated
 // token, so that it can be listed and revoked. The secret of that token is never revealed.
+//
+// Agents report their CA pins in Hello and in heartbeats. A CA rotation treats an agent without a report as unverified.
+//
+// A user's display name appears in records, but permissions and impersonation use only the subject.
 package identity

@@ -13,4 +13,12 @@
 // In reading order: row.go and resource.go decode a row, table.go stores an account, and assess.go decides health.
 // index.go, priority.go, refresh.go and pacer.go maintain the index. applications.go, versions.go and search.go query
 // it.
+//
+// A table of our own would add a write to every change. The index is instead loaded on first use, and dropped after 30
+// idle minutes:
+//   - A refresh compares each account's digests, and reads only the rows with new hashes. Unlike last_updated, digests
+//     reveal deletions.
+//   - The index works for half of the time, or a twelfth while the bridge's cache writer is busy.
+//   - A request waits for at most 500 ms, and the accounts of its application load first. Health is decided for each
+//     request, because it depends on time and on the account's state.
 package inventory

@@ -3,6 +3,16 @@
 // Any Clouddriver replica can poll an account, through any bridge. Each bridge therefore records its own polls and
 // periodically merges the reports of the other bridges. For each list, the latest result on any bridge counts. Nothing
 // is stored, so a bridge that has just started waits for maxPollAge before it reports an account as not polled.
+//
+// The bridge never writes Redis, which has no transaction for a fence and no index for digests, and whose relationships
+// are whole lists that accounts share. Polling mode works as follows instead:
+//   - Accounts have cacheThreads: 1. Agents get a cache policy without kinds, so they need no mode of their own.
+//   - Sessions attach as usual, and cache.Discard replaces the writer. The fence records the mode, so that the first
+//     attach in SQL mode compares the whole cache and removes what the polls left.
+//   - Polls cannot crowd out deploys. They have their own limits (plugin/poll.go), and fail immediately without an
+//     agent.
+//   - The mode is a setting, so that it is known before Clouddriver starts. The plugin reports its cache, and the
+//     bridge reports a mismatch.
 package polls
 
 import (

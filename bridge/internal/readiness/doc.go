@@ -9,4 +9,7 @@
 //   - A resource whose health is unknown is Progressing.
 //   - Without settings and annotations, an assessment can make a stage wait, but never fails it.
 //   - A reason is one line of bounded length, and never contains container log lines.
+//
+// An assessment includes the time until a fail-after limit expires, so that the plugin can extend a hold if Orca would
+// sleep through that time. No other package uses CEL.
 package readiness

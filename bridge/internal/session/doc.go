@@ -18,4 +18,10 @@
 // Service.Close waits for them.
 //
 // Lock order: Service.mu before session.mu. Neither is held while anything is sent, written or logged.
+//
+// A layer 7 balancer can send a session's streams to different bridges. The session's secret includes a hash of its
+// bridge's name, so a relay needs no database query. If a relay fails, the session ends and the agent reconnects.
+//
+// Agents send heartbeats on whole seconds, and the bridge replies in batches, because wakeups dominate the CPU time of
+// an idle bridge. Fences are read every ten seconds to detect a restored database (checks.go).
 package session

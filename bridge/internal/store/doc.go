@@ -17,4 +17,21 @@
 //
 // The store runs no background goroutines. Callers classify errors with IsConflict, IsLockTimeout, IsInvalidData,
 // IsNoTable and IsUnavailable.
+//
+// To avoid deadlocks with Clouddriver's deletions, rows are written in primary key order under MySQL's collation
+// (collation.go).
+//
+// # PostgreSQL
+//
+// One test runs every method on each server, and another compares the two schemas. cats.Dialect has Clouddriver's names
+// and limits, and reaches agents in the cache policy. PostgreSQL differs in these ways:
+//   - Clouddriver's deletions lock rows in physical order. A write therefore locks application rows without waiting,
+//     and starts over if one is taken.
+//   - Timeouts and the migration lock belong to a transaction, and nothing is prepared.
+//   - Only its owner can use a new table, so each cache table gets the privileges of its template, and Clouddriver's
+//     user can write to it.
+//   - LIKE cannot use Clouddriver's indexes under a language's collation, so queries for an account also select a
+//     range.
+//   - Transactions compress bodies with LZ4, unless the server lacks it or default_toast_compression is set.
+//   - A NUL byte in text is replaced in Fairlead's own tables. In a cache row, it rejects that row.
 package store

@@ -10,4 +10,6 @@
 //   - A replacement gains no permission that the built-in account lacks, unless a user stated that permission.
 //   - The reported accounts stay known while Clouddriver is down.
 //   - The rows that an agent cached are no evidence of a built-in account, even after a database restore.
+//
+// The plugin's reports are stored in fairlead_builtin, and the claims in fairlead_claim.
 package builtin

@@ -15,4 +15,6 @@
 //     over when the row's timer expires.
 //   - Only Deactivate and Delete remove an account from Clouddriver. Losing its agents does not.
 //   - Deletion does not require an agent.
+//
+// When a row changes, every bridge reconciles all rows. An agent's declaration of an account confirms its assignment.
 package dynamic

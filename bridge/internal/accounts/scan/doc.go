@@ -12,4 +12,6 @@
 //     use optimistic locking.
 //
 // Plan and ShouldDelete are pure. Scanner does the I/O.
+//
+// The plugin reads the credentials that only Clouddriver can access.
 package scan

@@ -11,4 +11,6 @@
 //     operations. Beyond that fraction, a hold polls instead.
 //   - The reads during a hold are omitted from the operation history.
 //   - Container log lines are only returned to the caller.
+//
+// The plugin asks for a hold only after a pending result, and waits outside Clouddriver's request queue.
 package healthcheck

@@ -10,4 +10,12 @@
 //   - Render never returns exit code 0 for a failure.
 //
 // The package is pure: it has no clock, I/O or state.
+//
+// # If Clouddriver stops running kubectl
+//
+// Spinnaker's roadmap replaces kubectl with the Java client, which would remove the JobExecutor that the plugin wraps.
+// Everything behind Parse takes typed operations and would not change. The plugin would wrap one of these instead:
+//   - The bean that KubernetesCredentials calls, today KubectlJobExecutor. Its methods map directly to
+//     link.v1.Operation. This is preferred, because groups still see whole operations to plan and replay.
+//   - The client's HTTP transport, if no such bean remains. The bridge would translate API requests into operations.
 package kubectl

@@ -8,4 +8,6 @@
 //
 // Server exposes only the sessions of its own bridge, so a frame is relayed at most once. It also reports the cache
 // status of its accounts, which is not stored in the database, and resyncs them for other bridges.
+//
+// When a session ends, its bridge returns the operations that were still in transit, so that their outcome is known.
 package peer

@@ -12,4 +12,7 @@
 //     the differences are written. This recreates rows after a database restore, and deletes those of an earlier
 //     process.
 //   - The directory depends only on the database, and runs no callbacks under its lock.
+//
+// No other package tracks which agents are connected. The directory writes both fairlead_agent and fairlead_session,
+// because 0.1.0 bridges read both.
 package directory
