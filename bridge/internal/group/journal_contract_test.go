@@ -1,3 +1,8 @@
+// This file imports client-go through storetest, which takes minutes to compile again with the race detector. The step
+// "journal" of the test runner runs it instead.
+
+//go:build !race
+
 package group
 
 import (

@@ -27,7 +27,7 @@ func needsRace(pkg string) bool { return pkg != "./proto/cats" && pkg != "./prot
 func racesInGate(pkg string) bool {
 	return slices.Contains([]string{
 		"./bridge/internal/api/admin", "./bridge/internal/accounts/fiat", "./bridge/internal/session/agentmetrics",
-		"./bridge/internal/group",
+		"./bridge/internal/group", "./bridge/internal/group/journal", "./bridge/internal/group/registry",
 		"./bridge/internal/plugin", "./internal/backoff", "./internal/httplimits", "./internal/wake", "./proto/busy",
 		"./proto/certfile", "./proto/compress", "./proto/logs",
 	}, pkg)
@@ -134,6 +134,12 @@ func unitSteps(unit []string, race func(pkg string) bool) []Step {
 		}
 	}
 	return []Step{{Name: "unit", Test: plain}, {Name: "unit-race", Test: raced}}
+}
+
+// journalStep runs the journal's contract test, which is excluded from builds with the race detector.
+func journalStep() Step {
+	test := &GoTest{Packages: []string{"./bridge/internal/group"}, Run: "^TestRolloutJournal_"}
+	return Step{Name: "journal", Test: test}
 }
 
 // suiteStep returns the step of a package in integration/.

@@ -50,7 +50,7 @@ func gateTier(unit []string) Plan {
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
-			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), packagerStep(),
+			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), journalStep(), packagerStep(),
 		}},
 	)}
 }
@@ -67,7 +67,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
 				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
-				pluginStep(), packagerStep(), containerStep(),
+				pluginStep(), journalStep(), packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.
