@@ -68,6 +68,7 @@ func (d *gadgetCRD) remove() {
 
 func (d *gadgetCRD) awaitDiscovery(version string, served bool) {
 	d.f.t.Helper()
+	awaitSettledDiscovery(d.f.t)
 	d.f.eventually("discovery has the change", func() bool {
 		catalog, err := newCatalogCache(d.f.cluster.connection, NewSharedState()).get(d.f.t.Context())
 		if err != nil {

@@ -34,7 +34,6 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"github.com/fairlead/fairlead/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -460,9 +459,4 @@ func startTCPProxy(t *testing.T, kubeconfig string) (*tcpProxy, func(*config.Acc
 	}
 	t.Fatal("no cluster in the kubeconfig")
 	return nil, nil
-}
-
-func controlPlaneKubeconfig(t *testing.T) string {
-	t.Helper()
-	return testenv.Kube(t).Kubeconfig
 }
