@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 // replicatedVersion is the Clouddriver version that runs as three replicas on one database. Its cleanup deletes the
@@ -21,19 +22,17 @@ const replicatedVersion = "1.38"
 
 func TestClouddriverReplicas_ListSameAccounts(t *testing.T) {
 	t.Parallel() // most of the time is spent waiting
-	service := newBridgeService(t)
+	// The proxy simulates the bridges' Kubernetes Service.
+	service := faultnet.Start(t)
 	s := newFixture(t, testenv.Options{Clouddriver: replicatedVersion, Cluster: testenv.EmbeddedCluster,
 		Clouddrivers: 3, Bridges: 3, Configure: enableCleanup,
 		// As a sidecar, the bridge keeps running while Clouddriver shuts down.
 		ConfigureBridge: func(config map[string]any) { config["plugin"].(map[string]any)["outlive"] = "1m" },
 		ConfigureAgent: func(config map[string]any) {
 			link := config["clouddriver"].(map[string]any)
-			service.add(link["grpc"].(string))
-			link["grpc"] = service.address()
+			link["grpc"] = service.Intercept(link["grpc"].(string))
 		}})
-	for _, b := range s.Bridges {
-		service.add(b.Agents)
-	}
+	service.SetTargets(s.Bridges[0].Agents, s.Bridges[1].Agents, s.Bridges[2].Agents)
 	db := s.recordDeletions()
 	file := s.accounts()[0]
 

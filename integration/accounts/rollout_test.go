@@ -4,13 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // testRollingUpdate replaces a Clouddriver and bridge pod as a Deployment does, under ten deploys per second. The new
@@ -28,9 +22,8 @@ func (s *fixture) testRollingUpdate(t *testing.T) {
 	const oldPod, newPod = 0, 2
 	// The new pod does not exist before the update.
 	must.NoError(t, s.stopPod(ctx, newPod))
-	service := newClouddriverService(t)
-	service.addPod(s.Clouddrivers[oldPod].URL)
-	service.addPod(s.Clouddrivers[1].URL)
+	// The proxy simulates Clouddriver's Kubernetes Service.
+	service := httpproxy.Start(t, httpproxy.Hooks{}, s.Clouddrivers[oldPod].URL, s.Clouddrivers[1].URL)
 
 	group, startCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.Start(startCtx, "bridge", newPod) })
@@ -46,8 +39,7 @@ func (s *fixture) testRollingUpdate(t *testing.T) {
 	start := time.Now()
 	err := group.Wait()
 	if err == nil {
-		service.addPod(s.Clouddrivers[newPod].URL)
-		service.removePod(s.Clouddrivers[oldPod].URL)
+		service.SetTargets(s.Clouddrivers[1].URL, s.Clouddrivers[newPod].URL)
 		err = s.stopPod(ctx, oldPod)
 	}
 	wantCount := load.count() + 30 // deploys after the new pod is in service
@@ -146,122 +138,4 @@ func (l *load) deploy(ctx context.Context, n int) error {
 		err = fmt.Errorf("%s: %v", task.Status.Status, task.History)
 	}
 	return err
-}
-
-// clouddriverService simulates Clouddriver's Kubernetes Service. It sends requests to its pods round-robin.
-type clouddriverService struct {
-	URL string
-
-	mu   sync.Mutex
-	next int
-	pods []string
-}
-
-func newClouddriverService(t *testing.T) *clouddriverService {
-	f := &clouddriverService{}
-	transport := &http.Transport{MaxIdleConnsPerHost: 100}
-	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(f.nextPod())
-	}}
-	server := httptest.NewServer(proxy)
-	t.Cleanup(func() { server.Close(); transport.CloseIdleConnections() })
-	f.URL = server.URL
-	return f
-}
-
-func (f *clouddriverService) addPod(pod string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.pods = append(f.pods, pod)
-}
-
-func (f *clouddriverService) removePod(pod string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.pods = slices.DeleteFunc(f.pods, func(p string) bool { return p == pod })
-}
-
-func (f *clouddriverService) nextPod() *url.URL {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.next++
-	pod, err := url.Parse(f.pods[f.next%len(f.pods)])
-	if err != nil {
-		panic(err)
-	}
-	return pod
-}
-
-// bridgeService simulates the bridges' Kubernetes Service. It forwards each connection to the first bridge that accepts
-// it.
-type bridgeService struct {
-	listener net.Listener
-
-	mu      sync.Mutex
-	bridges []string
-	conns   []net.Conn
-	wg      sync.WaitGroup
-}
-
-func newBridgeService(t *testing.T) *bridgeService {
-	t.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must.NoError(t, err)
-	s := &bridgeService{listener: listener}
-	s.wg.Go(s.run)
-	t.Cleanup(func() {
-		_ = listener.Close()
-		s.mu.Lock()
-		for _, c := range s.conns {
-			_ = c.Close()
-		}
-		s.mu.Unlock()
-		s.wg.Wait()
-	})
-	return s
-}
-
-func (s *bridgeService) address() string { return s.listener.Addr().String() }
-
-func (s *bridgeService) add(bridge string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !slices.Contains(s.bridges, bridge) {
-		s.bridges = append(s.bridges, bridge)
-	}
-}
-
-func (s *bridgeService) run() {
-	for {
-		client, err := s.listener.Accept()
-		if err != nil {
-			return
-		}
-		upstream, err := s.dial()
-		if err != nil {
-			_ = client.Close()
-			continue
-		}
-		s.mu.Lock()
-		s.conns = append(s.conns, client, upstream)
-		s.mu.Unlock()
-		for _, pair := range [][2]net.Conn{{client, upstream}, {upstream, client}} {
-			s.wg.Go(func() {
-				_, _ = io.Copy(pair[0], pair[1])
-				_ = pair[0].Close()
-			})
-		}
-	}
-}
-
-func (s *bridgeService) dial() (upstream net.Conn, err error) {
-	s.mu.Lock()
-	bridges := slices.Clone(s.bridges)
-	s.mu.Unlock()
-	for _, b := range bridges {
-		if upstream, err = net.DialTimeout("tcp", b, 5*time.Second); err == nil {
-			return upstream, nil
-		}
-	}
-	return nil, err
 }

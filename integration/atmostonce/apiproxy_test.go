@@ -1,33 +1,24 @@
 package atmostonce
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-
-	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // apiProxy sits between an agent and a real API server. It can hold a request before the server receives it, or a
 // response before the agent receives it. A write takes effect between these two points.
 type apiProxy struct {
-	server *httptest.Server
+	*httpproxy.Proxy
+
+	kubeconfig string
 
 	mu     sync.Mutex
-	proxy  *httputil.ReverseProxy
 	holds  []*hold
 	writes []string // "METHOD path" of each mutating request
 }
@@ -45,75 +36,16 @@ type hold struct {
 
 func newAPIProxy(t *testing.T) *apiProxy {
 	g := &apiProxy{}
-	g.server = httptest.NewServer(http.HandlerFunc(g.serve))
-	t.Cleanup(func() {
-		g.mu.Lock()
-		holds := g.holds
-		g.mu.Unlock()
-		for _, h := range holds {
-			h.release()
+	g.Proxy = httpproxy.Start(t, httpproxy.Hooks{Request: g.serve, Response: func(r *http.Response) {
+		if h := g.findHold(r.Request, true); h != nil {
+			h.wait(r.Request.Context())
 		}
-		g.server.CloseClientConnections()
-		g.server.Close()
-	})
+	}})
+	g.kubeconfig = g.WriteKubeconfig(t)
 	return g
 }
 
-// connect forwards requests to the API server of an admin kubeconfig.
-func (g *apiProxy) connect(kubeconfig string) error {
-	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
-	if err != nil {
-		return err
-	}
-	transport, err := rest.TransportFor(config)
-	if err != nil {
-		return err
-	}
-	target, err := url.Parse(config.Host)
-	if err != nil {
-		return err
-	}
-	proxy := &httputil.ReverseProxy{
-		Transport: transport, FlushInterval: -1,
-		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) },
-		ModifyResponse: func(r *http.Response) error {
-			if h := g.findHold(r.Request, true); h != nil {
-				h.wait(r.Request.Context())
-			}
-			return nil
-		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.proxy = proxy
-	return nil
-}
-
-// writeKubeconfig writes a kubeconfig that points the agent at the proxy, and returns its path. The proxy authenticates
-// to the API server.
-func (g *apiProxy) writeKubeconfig(t *testing.T, dir string) string {
-	t.Helper()
-	file := filepath.Join(dir, strings.ReplaceAll(strings.TrimPrefix(g.server.URL, "http://"), ":", "-")+".kubeconfig")
-	content := "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\nusers: [{name: u, user: {token: none}}]\n" +
-		"clusters: [{name: c, cluster: {server: \"" + g.server.URL + "\"}}]\n"
-	must.NoError(t, os.WriteFile(file, []byte(content), 0o600))
-	return file
-}
-
-func (g *apiProxy) serve(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body) // The server detects a closed connection only after the body is read.
-	if err != nil {
-		return
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	g.mu.Lock()
-	proxy := g.proxy
-	g.mu.Unlock()
-	if proxy == nil {
-		w.WriteHeader(http.StatusServiceUnavailable)
-		return
-	}
+func (g *apiProxy) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	if h := g.findHold(r, false); h != nil && !h.wait(r.Context()) {
 		return
 	}
@@ -122,7 +54,7 @@ func (g *apiProxy) serve(w http.ResponseWriter, r *http.Request) {
 		g.writes = append(g.writes, r.Method+" "+r.URL.Path)
 		g.mu.Unlock()
 	}
-	proxy.ServeHTTP(w, r)
+	next.ServeHTTP(w, r)
 }
 
 func (g *apiProxy) findHold(r *http.Request, onResponse bool) *hold {

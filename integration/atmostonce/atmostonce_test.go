@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 func TestWrites_ApplyAtMostOnce(t *testing.T) {
@@ -62,10 +63,10 @@ func (w *fixture) expectCreatedOnce(t *testing.T, prefix string, r result) {
 }
 
 func testDisconnectBeforeSend(t *testing.T, w *fixture) {
-	w.bridgeProxy.disconnect()
+	w.bridgeProxy.SetFaults(faultnet.Faults{Cut: true})
 	w.awaitConnected(t, false)
 	r := w.startCreate(t, "before-send")
-	w.bridgeProxy.restore()
+	w.bridgeProxy.SetFaults(faultnet.Faults{})
 	w.expectCreatedOnce(t, "before-send", awaitResult(t, r))
 }
 
@@ -73,9 +74,9 @@ func testDisconnectBeforeEffect(t *testing.T, w *fixture) {
 	h := w.api.hold(t, false, "POST", "/configmaps")
 	r := w.startCreate(t, "before-effect")
 	awaitSignal(t, h.arrived, "the request")
-	w.bridgeProxy.disconnect()
+	w.bridgeProxy.SetFaults(faultnet.Faults{Cut: true})
 	w.awaitConnected(t, false)
-	w.bridgeProxy.restore()
+	w.bridgeProxy.SetFaults(faultnet.Faults{})
 	w.awaitConnected(t, true)
 	h.release()
 	w.expectCreatedOnce(t, "before-effect", awaitResult(t, r))
@@ -85,11 +86,11 @@ func testDisconnectBeforeResult(t *testing.T, w *fixture) {
 	h := w.api.hold(t, true, "POST", "/configmaps")
 	r := w.startCreate(t, "before-result")
 	awaitSignal(t, h.arrived, "the answer")
-	w.bridgeProxy.disconnect()
+	w.bridgeProxy.SetFaults(faultnet.Faults{Cut: true})
 	w.awaitConnected(t, false)
 	// The agent gets the result while it is disconnected. It keeps the result and returns it when the bridge retries.
 	h.release()
-	w.bridgeProxy.restore()
+	w.bridgeProxy.SetFaults(faultnet.Faults{})
 	w.expectCreatedOnce(t, "before-result", awaitResult(t, r))
 	row := w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "succeeded")
 	if row.GetUser() != "ada" || row.GetExecution() != "01TEST" || !strings.Contains(row.GetTarget(), "ConfigMap") ||
@@ -124,7 +125,7 @@ func testScaleAppliedOnce(t *testing.T, w *fixture) {
 	case r := <-scaled:
 		t.Fatal(r)
 	}
-	w.bridgeProxy.disconnect()
+	w.bridgeProxy.SetFaults(faultnet.Faults{Cut: true})
 	w.awaitConnected(t, false)
 	// Another client changes the replicas before the result is delivered, so a second scale would undo that change. Use
 	// a patch, because an update would conflict with the controller's status writes.
@@ -133,7 +134,7 @@ func testScaleAppliedOnce(t *testing.T, w *fixture) {
 	must.NoError(t, err)
 	h.release()
 	hp.release()
-	w.bridgeProxy.restore()
+	w.bridgeProxy.SetFaults(faultnet.Faults{})
 	if r := awaitResult(t, scaled); r.err != nil || r.code != 0 {
 		t.Error(r)
 	}
@@ -256,10 +257,10 @@ func (w *fixture) countServiceAccounts(t *testing.T, prefix string) (n int) {
 }
 
 func testRetryWhileDisconnected(t *testing.T, w *fixture) {
-	w.bridgeProxy.disconnect()
+	w.bridgeProxy.SetFaults(faultnet.Faults{Cut: true})
 	w.awaitConnected(t, false)
 	text, err := w.deployExpectingFailure(t.Context(), "absent")
-	w.bridgeProxy.restore()
+	w.bridgeProxy.SetFaults(faultnet.Faults{})
 	must.NoError(t, err)
 	w.awaitConnected(t, true)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)

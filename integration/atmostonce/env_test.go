@@ -26,6 +26,7 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 // fixture is an environment with proxies for fault injection.
 type fixture struct {
 	env           *testenv.Env
-	bridgeProxy   *tcpProxy
+	bridgeProxy   *faultnet.Proxy
 	api, otherAPI *apiProxy
 	kube          kubernetes.Interface
 	account       string
@@ -45,8 +46,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	w := &fixture{bridgeProxy: newTCPProxy(t), api: newAPIProxy(t), otherAPI: newAPIProxy(t)}
-	dir := t.TempDir()
+	w := &fixture{bridgeProxy: faultnet.Start(t), api: newAPIProxy(t), otherAPI: newAPIProxy(t)}
 	w.env = testenv.UpForTest(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster,
 		Configure: func(config map[string]any) {
@@ -59,16 +59,16 @@ func newFixture(t *testing.T) *fixture {
 		},
 		ConfigureAgent: func(config map[string]any) {
 			c := config["clouddriver"].(map[string]any)
-			c["grpc"] = w.bridgeProxy.forwardTo(c["grpc"].(string))
+			c["grpc"] = w.bridgeProxy.Intercept(c["grpc"].(string))
 			k := config["kubernetes"].(map[string]any)
 			accounts := k["accounts"].([]any)
-			accounts[0].(map[string]any)["kubeconfigFile"] = w.api.writeKubeconfig(t, dir)
+			accounts[0].(map[string]any)["kubeconfigFile"] = w.api.kubeconfig
 			k["accounts"] = append(accounts[:1],
-				map[string]any{"name": otherAccount, "kubeconfigFile": w.otherAPI.writeKubeconfig(t, dir)})
+				map[string]any{"name": otherAccount, "kubeconfigFile": w.otherAPI.kubeconfig})
 			k["reconnectTimeoutMs"] = 300
 		},
 		Populate: func(_ context.Context, kubeconfig string) error {
-			return errors.Join(w.api.connect(kubeconfig), w.otherAPI.connect(kubeconfig))
+			return errors.Join(w.api.SetKubeconfig(kubeconfig), w.otherAPI.SetKubeconfig(kubeconfig))
 		},
 	})
 	var err error

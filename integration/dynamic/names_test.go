@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
+	"net/http"
 	"os"
 	"os/exec"
 	"strings"
@@ -19,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/integration/matrix"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 type namesFixture struct {
@@ -116,14 +115,13 @@ func (o *namesFixture) awaitOutput(ctx context.Context, t *testing.T, want strin
 func (o *namesFixture) expectDeployTo(ctx context.Context, t *testing.T, account string, cluster int) {
 	t.Helper()
 	// Without Fiat, Clouddriver requires Gate's header for a restricted account.
-	target, err := url.Parse(o.Clouddriver.URL)
-	must.NoError(t, err)
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(target)
-		r.Out.Header.Set("X-Spinnaker-User", "ops-user")
-		r.Out.Header.Set("X-Spinnaker-Accounts", account)
-	}})
-	defer proxy.Close()
+	proxy := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			r.Header.Set("X-Spinnaker-User", "ops-user")
+			r.Header.Set("X-Spinnaker-Accounts", account)
+			next.ServeHTTP(w, r)
+		},
+	}, o.Clouddriver.URL)
 	task, _, err := (&testenv.REST{URL: proxy.URL}).Run(ctx, testenv.Deploy(account, "shop", map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",
 		"metadata": map[string]any{"name": "by-" + account, "namespace": "default",

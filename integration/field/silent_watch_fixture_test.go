@@ -8,15 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"maps"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,13 +22,12 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // repairTimeout is the time within which the agent must repair a silent watch with its default settings.
@@ -42,8 +36,7 @@ const repairTimeout = 3 * time.Minute
 // memberGateway is a fake of an access proxy such as Rancher. It forwards requests to a real API server as a user who
 // has a Role in one namespace.
 type memberGateway struct {
-	server   *httptest.Server
-	upstream atomic.Pointer[httputil.ReverseProxy]
+	proxy *httpproxy.Proxy
 	// dropsEvents makes watches stay open without delivering events. Bookmarks still pass.
 	dropsEvents atomic.Bool
 	// failsLists makes the requests for Services fail.
@@ -53,16 +46,21 @@ type memberGateway struct {
 func startMemberGateway(t *testing.T, cluster *testenv.Cluster) *memberGateway {
 	t.Helper()
 	g := &memberGateway{}
-	g.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if g.failsLists.Load() && strings.HasSuffix(r.URL.Path, "/services") {
-			http.Error(w, "the gateway has no route", http.StatusBadGateway)
-			return
-		}
-		g.upstream.Load().ServeHTTP(w, r)
-	}))
-	t.Cleanup(func() {
-		g.server.CloseClientConnections()
-		g.server.Close()
+	g.proxy = httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if g.failsLists.Load() && strings.HasSuffix(r.URL.Path, "/services") {
+				http.Error(w, "the gateway has no route", http.StatusBadGateway)
+				return
+			}
+			r.Header.Del("Accept-Encoding") // The gateway reads watch events, so it needs them uncompressed.
+			next.ServeHTTP(w, r)
+		},
+		Response: func(response *http.Response) {
+			if response.Request.URL.Query().Has("watch") && response.StatusCode == http.StatusOK {
+				response.Body = &droppingWatchBody{Closer: response.Body, events: bufio.NewReader(response.Body),
+					drop: &g.dropsEvents}
+			}
+		},
 	})
 	g.forwardTo(t, cluster)
 	return g
@@ -74,25 +72,8 @@ func (g *memberGateway) forwardTo(t *testing.T, cluster *testenv.Cluster) {
 	config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig)
 	must.NoError(t, err)
 	config.Impersonate.UserName = "member"
-	transport, err := rest.TransportFor(config)
-	must.NoError(t, err)
-	target, err := url.Parse(config.Host)
-	must.NoError(t, err)
-	g.upstream.Store(&httputil.ReverseProxy{
-		Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
-		Rewrite: func(r *httputil.ProxyRequest) {
-			r.SetURL(target)
-			r.Out.Header.Del("Accept-Encoding") // The gateway reads watch events, so it needs them uncompressed.
-		},
-		ModifyResponse: func(response *http.Response) error {
-			if response.Request.URL.Query().Has("watch") && response.StatusCode == http.StatusOK {
-				response.Body = &droppingWatchBody{Closer: response.Body, events: bufio.NewReader(response.Body),
-					drop: &g.dropsEvents}
-			}
-			return nil
-		},
-	})
-	g.server.CloseClientConnections()
+	must.NoError(t, g.proxy.SetAPIServer(config))
+	g.proxy.CloseConnections()
 }
 
 // droppingWatchBody is a watch response that omits all events except bookmarks while drop is set.
@@ -122,13 +103,7 @@ func (b *droppingWatchBody) Read(p []byte) (int, error) {
 // account returns the agent configuration of an account that caches namespace through the gateway.
 func (g *memberGateway) account(t *testing.T, name, namespace string) map[string]any {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "kubeconfig")
-	must.NoError(t, clientcmd.WriteToFile(api.Config{
-		Clusters:       map[string]*api.Cluster{"gateway": {Server: g.server.URL}},
-		AuthInfos:      map[string]*api.AuthInfo{"member": {}},
-		Contexts:       map[string]*api.Context{"gateway": {Cluster: "gateway", AuthInfo: "member"}},
-		CurrentContext: "gateway",
-	}, file))
+	file := g.proxy.WriteKubeconfig(t)
 	return map[string]any{"name": name, "kubeconfigFile": file, "namespaces": []string{namespace},
 		"onlyNamespacedResources": true, "kinds": []string{"service", "deployment"}}
 }

@@ -3,20 +3,17 @@ package identity
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 // authProxy terminates TLS with its own certificate and requires a bearer token, like an identity-aware proxy. It uses
@@ -36,33 +33,16 @@ func (p *fixture) startAuthProxy(ca *authority, bridge string) *authProxy {
 	pair, err := tls.LoadX509KeyPair(writeFile(p.t, dir, "crt", ca.sign(key, leaf{server: true})),
 		writeFile(p.t, dir, "key", keyPEM(p.t, key)))
 	must.NoError(p.t, err)
-	listener, err := (&net.ListenConfig{}).Listen(p.t.Context(), "tcp", "127.0.0.1:0")
+	proxy, err := faultnet.ListenHTTP2(pair, bridge)
 	must.NoError(p.t, err)
-	x := &authProxy{address: listener.Addr().String()}
-	protocols := &http.Protocols{}
-	protocols.SetUnencryptedHTTP2(true)
-	transport := &http.Transport{Protocols: protocols}
-	forward := &httputil.ReverseProxy{Transport: transport, FlushInterval: -1,
-		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: bridge}) }}
-	server := &http.Server{ReadHeaderTimeout: time.Minute, TLSConfig: &tls.Config{Certificates: []tls.Certificate{pair},
-		NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12},
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if want, _ := x.validToken.Load().(string); r.Header.Get("Authorization") != "Bearer "+want {
-				x.rejected.Add(1)
-				http.Error(w, "no", http.StatusUnauthorized)
-				return
-			}
-			forward.ServeHTTP(w, r)
-		})}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = server.ServeTLS(listener, "", "") // returns after Close
-	}()
-	p.t.Cleanup(func() {
-		_ = server.Close()
-		<-done
-		transport.CloseIdleConnections()
+	p.t.Cleanup(proxy.Close)
+	x := &authProxy{address: proxy.Address()}
+	proxy.SetAuthorizer(func(r *http.Request) bool {
+		if want, _ := x.validToken.Load().(string); r.Header.Get("Authorization") != "Bearer "+want {
+			x.rejected.Add(1)
+			return false
+		}
+		return true
 	})
 	return x
 }

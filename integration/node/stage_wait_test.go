@@ -3,8 +3,6 @@ package node
 import (
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,36 +12,30 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
-// lossyProxy forwards Orca's requests to Clouddriver, but loses the responses to reads of manifests until isRepaired is
-// set. That keeps Orca's own wait running after a rollout has succeeded.
-type lossyProxy struct {
-	clouddriver atomic.Pointer[url.URL]
-	isRepaired  atomic.Bool
-}
-
-func (p *lossyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.URL.Path, "/manifests/") && !p.isRepaired.Load() {
-		defer w.WriteHeader(http.StatusServiceUnavailable)
-		w = httptest.NewRecorder()
-	}
-	httputil.NewSingleHostReverseProxy(p.clouddriver.Load()).ServeHTTP(w, r)
-}
-
 func TestStageWait_RollsBackCrashAfterLastWave(t *testing.T) {
-	proxy := &lossyProxy{}
-	server := httptest.NewServer(proxy)
-	t.Cleanup(server.Close)
+	// The proxy forwards Orca's requests to Clouddriver, but loses the responses to reads of manifests until isRepaired
+	// is set. That keeps Orca's own wait running after a rollout has succeeded.
+	var isRepaired atomic.Bool
+	proxy := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if strings.HasPrefix(r.URL.Path, "/manifests/") && !isRepaired.Load() {
+				defer w.WriteHeader(http.StatusServiceUnavailable)
+				w = httptest.NewRecorder()
+			}
+			next.ServeHTTP(w, r)
+		},
+	})
 	s := newSuite(t, testenv.Options{Cluster: testenv.NodeCluster, Orca: true,
 		ConfigureBridge: func(config object) {
 			config["accounts"] = object{"groups": []object{{"name": rollbackGroup, "accounts": []string{"*"},
 				"autoRollback": true, "waves": []object{{"size": 1, "soak": "0s"}}}}}
 		},
 		ConfigureService: func(_ string, orca object) {
-			target, _ := url.Parse(orca["clouddriver"].(object)["baseUrl"].(string)) // testenv has built this URL.
-			proxy.clouddriver.Store(target)
-			orca["clouddriver"] = object{"baseUrl": server.URL}
+			proxy.SetTargets(orca["clouddriver"].(object)["baseUrl"].(string))
+			orca["clouddriver"] = object{"baseUrl": proxy.URL}
 		}})
 	s.awaitAccounts(t, rollbackGroup)
 	c := s.newCase(t, workload{Name: "crash-45s", Run: "sleep 45; exit 1", Reason: "after the last wave"},
@@ -51,7 +43,7 @@ func TestStageWait_RollsBackCrashAfterLastWave(t *testing.T) {
 	client, _ := c.clientFor(c.members[0].Namespace, c.resource)
 	removed, existed := make(chan error, 1), false
 	go func() {
-		defer proxy.isRepaired.Store(true)
+		defer isRepaired.Store(true)
 		removed <- poll(c.ctx, "the rollback to remove the Deployment", func() (bool, error) {
 			_, err := client.Get(c.ctx, c.id, metav1.GetOptions{})
 			existed = existed || err == nil

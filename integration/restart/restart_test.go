@@ -4,14 +4,10 @@ package restart
 import (
 	"context"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +18,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
 	"github.com/fairlead/fairlead/testenv/fakekube"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 const (
@@ -42,13 +39,13 @@ func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	go func() { done <- fleet.Run(fleetCtx) }()
 	t.Cleanup(func() { stop(); must.NoError(t, <-done) })
 	accountConfigs := createClusters(t, fleet)
-	proxy := &countingProxy{}
+	proxy := faultnet.Start(t)
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.NoClouddriver, WithoutCluster: true,
 		ConfigureAgent: func(config map[string]any) {
 			config["kubernetes"].(map[string]any)["accounts"] = accountConfigs
 			to := config["clouddriver"].(map[string]any)
-			to["grpc"] = proxy.listen(t, to["grpc"].(string))
+			to["grpc"] = proxy.Intercept(to["grpc"].(string))
 		},
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -60,11 +57,12 @@ func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	must.NoError(t, env.Restart(ctx, "bridge", 0, false))
 	before, err := env.RowsChanged(ctx)
 	must.NoError(t, err)
-	proxy.byteCount.Store(0)
+	upBefore, downBefore := proxy.Bytes()
 
 	must.NoError(t, env.Start(ctx, "agent", 0))
 	awaitLive(ctx, t, env)
-	transferred := proxy.byteCount.Load()
+	up, down := proxy.Bytes()
+	transferred := up - upBefore + down - downBefore
 	t.Logf("%d bytes between the agent and the bridge, both ways, TLS included", transferred)
 	if transferred == 0 || transferred > maxRestartBytes {
 		t.Errorf("%d bytes passed, %d are allowed", transferred, maxRestartBytes)
@@ -119,47 +117,4 @@ func awaitLive(ctx context.Context, t *testing.T, env *testenv.Env) {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-}
-
-// countingProxy forwards connections and counts the bytes in both directions.
-type countingProxy struct{ byteCount atomic.Int64 }
-
-// Write counts the bytes and discards them.
-func (w *countingProxy) Write(p []byte) (int, error) {
-	w.byteCount.Add(int64(len(p)))
-	return len(p), nil
-}
-
-// listen starts forwarding to target and returns the listen address.
-func (w *countingProxy) listen(t *testing.T, target string) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must.NoError(t, err)
-	var wg sync.WaitGroup
-	forward := func(to, from net.Conn) {
-		_, _ = io.Copy(to, io.TeeReader(from, w))
-		_ = to.Close()
-		_ = from.Close()
-	}
-	wg.Go(func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			upstream, err := net.Dial("tcp", target)
-			if err != nil {
-				_ = client.Close()
-				continue
-			}
-			wg.Go(func() { forward(upstream, client) })
-			wg.Go(func() { forward(client, upstream) })
-		}
-	})
-	// Cleanups run in reverse order, so the agent and bridge have already exited and closed their connections.
-	t.Cleanup(func() {
-		_ = listener.Close()
-		wg.Wait()
-	})
-	return listener.Addr().String()
 }

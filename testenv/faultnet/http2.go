@@ -30,6 +30,7 @@ type HTTP2Proxy struct {
 	transport *http.Transport
 	stopped   chan struct{}
 	limits    atomic.Pointer[StreamLimits]
+	authorize atomic.Pointer[func(*http.Request) bool]
 	// idleResets and maxAgeResets count the streams that reached each limit.
 	idleResets, maxAgeResets atomic.Int64
 }
@@ -75,6 +76,9 @@ func (p *HTTP2Proxy) Address() string { return p.address }
 // SetLimits sets the limits for new and open streams.
 func (p *HTTP2Proxy) SetLimits(l StreamLimits) { p.limits.Store(&l) }
 
+// SetAuthorizer makes the proxy respond with status 401 to each new stream for which authorize returns false.
+func (p *HTTP2Proxy) SetAuthorizer(authorize func(*http.Request) bool) { p.authorize.Store(&authorize) }
+
 // ResetCounts returns the number of streams that reached IdleTimeout and MaxAge.
 func (p *HTTP2Proxy) ResetCounts() (idle, maxAge int64) {
 	return p.idleResets.Load(), p.maxAgeResets.Load()
@@ -89,6 +93,10 @@ func (p *HTTP2Proxy) Close() {
 
 // proxyStream forwards a stream until it ends or reaches a limit.
 func (p *HTTP2Proxy) proxyStream(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if authorize := p.authorize.Load(); authorize != nil && !(*authorize)(r) {
+		http.Error(w, "unauthorized", http.StatusUnauthorized)
+		return
+	}
 	ctx, cancel := context.WithCancel(r.Context())
 	s := &stream{startedAt: time.Now()}
 	s.touch()

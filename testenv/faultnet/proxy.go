@@ -83,6 +83,15 @@ func (p *Proxy) SetTargets(targets ...string) {
 	p.targets = targets
 }
 
+// Intercept makes address the only target, and returns the address that clients must use instead. It keeps the targets
+// if address is already the proxy's, so a configuration can be rewritten more than once.
+func (p *Proxy) Intercept(address string) string {
+	if address != p.Address() {
+		p.SetTargets(address)
+	}
+	return p.Address()
+}
+
 // SetFaults replaces the injected faults. When dropping is turned off, connections that have lost bytes are reset,
 // because their streams are corrupt.
 func (p *Proxy) SetFaults(f Faults) {

@@ -3,25 +3,23 @@ package cluster
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
-	"github.com/fairlead/fairlead/agent/internal/config"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // faultProxy is a reverse proxy to a real API server. It injects faults that the server cannot produce on demand, and
 // forwards all other requests.
 type faultProxy struct {
-	url    string
-	server *httptest.Server
+	proxy *httpproxy.Proxy
 	// openWatches counts the open ConfigMap watches.
 	openWatches atomic.Int64
 	// legacyDiscovery forces discovery per group version, as before Kubernetes 1.26. discoveryReads counts those
@@ -42,66 +40,53 @@ type faultProxy struct {
 
 func startFaultProxy(t *testing.T, kubeconfig string) (*faultProxy, func(*config.Account, *api.Config)) {
 	t.Helper()
-	c, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	transport, err := rest.TransportFor(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	target, err := url.Parse(c.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
 	m := &faultProxy{}
-	forward := &httputil.ReverseProxy{Transport: transport, FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(target)
-		if parts := strings.Split(strings.Trim(r.In.URL.Path, "/"), "/"); m.legacyDiscovery.Load() &&
-			(parts[0] == "api" && len(parts) < 3 || parts[0] == "apis" && len(parts) < 4) {
-			r.Out.Header.Set("Accept", "application/json")
-			if len(parts) > 1 {
-				m.discoveryReads.Add(1)
-			}
-		}
-		// Force pagination for every list.
-		if q := r.Out.URL.Query(); q.Get("limit") == "500" {
-			q.Set("limit", "2")
-			r.Out.URL.RawQuery = q.Encode()
-		}
-	}}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if pathHandler := m.pathHandler.Load(); pathHandler != nil && (*pathHandler)(w, r.URL.Path) {
-			return
-		}
-		m.mu.Lock()
-		handler := m.configMapHandler
-		isConfigMap := strings.HasSuffix(r.URL.Path, "/configmaps")
-		if isConfigMap && isWatch(r.URL.Query()) {
-			m.openWatches.Add(1)
-			defer m.openWatches.Add(-1)
-		}
-		if isConfigMap {
-			m.configMapQueries = append(m.configMapQueries, r.URL.Query())
-		}
-		m.mu.Unlock()
-		if !isConfigMap || handler == nil || !handler(w, r) {
-			forward.ServeHTTP(w, r)
-		}
-	}))
-	m.url, m.server = server.URL, server
-	t.Cleanup(func() {
-		server.CloseClientConnections()
-		server.Close()
-	})
+	m.proxy = httpproxy.Start(t, httpproxy.Hooks{Request: m.serve})
+	must.NoError(t, m.proxy.SetKubeconfig(kubeconfig))
 	return m, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm"}
 		for _, c := range k.Clusters {
-			*c = api.Cluster{Server: m.url}
+			*c = api.Cluster{Server: m.proxy.URL}
 		}
 		for _, u := range k.AuthInfos {
 			*u = api.AuthInfo{}
 		}
+	}
+}
+
+func (m *faultProxy) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if pathHandler := m.pathHandler.Load(); pathHandler != nil && (*pathHandler)(w, r.URL.Path) {
+		return
+	}
+	m.mu.Lock()
+	handler := m.configMapHandler
+	isConfigMap := strings.HasSuffix(r.URL.Path, "/configmaps")
+	if isConfigMap && isWatch(r.URL.Query()) {
+		m.openWatches.Add(1)
+		defer m.openWatches.Add(-1)
+	}
+	if isConfigMap {
+		m.configMapQueries = append(m.configMapQueries, r.URL.Query())
+	}
+	m.mu.Unlock()
+	if !isConfigMap || handler == nil || !handler(w, r) {
+		m.rewrite(r)
+		next.ServeHTTP(w, r)
+	}
+}
+
+func (m *faultProxy) rewrite(r *http.Request) {
+	if parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/"); m.legacyDiscovery.Load() &&
+		(parts[0] == "api" && len(parts) < 3 || parts[0] == "apis" && len(parts) < 4) {
+		r.Header.Set("Accept", "application/json")
+		if len(parts) > 1 {
+			m.discoveryReads.Add(1)
+		}
+	}
+	// Force pagination for every list.
+	if q := r.URL.Query(); q.Get("limit") == "500" {
+		q.Set("limit", "2")
+		r.URL.RawQuery = q.Encode()
 	}
 }
 
@@ -144,7 +129,7 @@ func (m *faultProxy) rejectPaths(matches func(path string) bool, status int, bod
 }
 
 // closeConnections closes all client connections, which ends the watches.
-func (m *faultProxy) closeConnections() { m.server.CloseClientConnections() }
+func (m *faultProxy) closeConnections() { m.proxy.CloseConnections() }
 
 // queries returns the recorded ConfigMap queries that match.
 func (m *faultProxy) queries(matches func(url.Values) bool) (list []url.Values) {

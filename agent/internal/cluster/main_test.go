@@ -7,8 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +32,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -367,93 +366,17 @@ func configMap(name string) string {
 	return fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":%q},"data":{"k":"v"}}`, name)
 }
 
-// tcpProxy forwards connections to an API server and can simulate an outage.
-type tcpProxy struct {
-	t            *testing.T
-	listener     net.Listener
-	target       string
-	mu           sync.Mutex
-	disconnected bool
-	conns        map[net.Conn]bool
-	wg           sync.WaitGroup
-}
-
-func newTCPProxy(t *testing.T, server string) *tcpProxy {
-	t.Helper()
-	u, err := url.Parse(server)
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &tcpProxy{t: t, listener: listener, target: u.Host, conns: map[net.Conn]bool{}}
-	p.wg.Go(p.serve)
-	t.Cleanup(func() {
-		_ = listener.Close()
-		p.setDisconnected(true)
-		p.wg.Wait()
-	})
-	return p
-}
-
-func (p *tcpProxy) url() string { return "https://" + p.listener.Addr().String() }
-
-func (p *tcpProxy) serve() {
-	for {
-		downstream, err := p.listener.Accept()
-		if err != nil {
-			return
-		}
-		p.mu.Lock()
-		disconnected := p.disconnected
-		p.mu.Unlock()
-		upstream, err := net.Dial("tcp", p.target)
-		if disconnected || err != nil {
-			_ = downstream.Close()
-			if err == nil {
-				_ = upstream.Close()
-			}
-			continue
-		}
-		p.mu.Lock()
-		p.conns[downstream], p.conns[upstream] = true, true
-		p.mu.Unlock()
-		for _, pair := range [][2]net.Conn{{downstream, upstream}, {upstream, downstream}} {
-			p.wg.Go(func() {
-				_, _ = io.Copy(pair[0], pair[1])
-				_ = downstream.Close()
-				_ = upstream.Close()
-			})
-		}
-	}
-}
-
-// setDisconnected(true) closes all connections and rejects new ones. setDisconnected(false) accepts connections again.
-func (p *tcpProxy) setDisconnected(disconnected bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.disconnected = disconnected
-	if disconnected {
-		for c := range p.conns {
-			_ = c.Close()
-		}
-		p.conns = map[net.Conn]bool{}
-	}
-}
-
-func startTCPProxy(t *testing.T, kubeconfig string) (*tcpProxy, func(*config.Account, *api.Config)) {
+func startTCPProxy(t *testing.T, kubeconfig string) (*faultnet.Proxy, func(*config.Account, *api.Config)) {
 	t.Helper()
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range loaded.Clusters {
-		p := newTCPProxy(t, c.Server)
+		p := faultnet.Start(t, strings.TrimPrefix(c.Server, "https://"))
 		return p, func(_ *config.Account, k *api.Config) {
 			for _, c := range k.Clusters {
-				c.Server = p.url()
+				c.Server = "https://" + p.Address()
 			}
 		}
 	}

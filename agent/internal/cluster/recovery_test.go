@@ -12,13 +12,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/config"
-	"github.com/fairlead/fairlead/proto/cats"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/proto/cats"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 type customResource = linkv1.CustomResource
@@ -35,11 +37,11 @@ func TestWatch_ResumesAfterDisconnect(t *testing.T) {
 	f.create(f.namespace, configMap("goes"))
 	f.eventually("an object is there", func() bool { return f.sink.object("configMap", f.namespace+"/goes") != nil })
 	for round := range 3 {
-		p.setDisconnected(true)
+		p.SetFaults(faultnet.Faults{Cut: true})
 		f.eventually("the account reports that its API server is not responding", func() bool {
 			var problem string
 			f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
-			return strings.Contains(problem, "API server "+p.url()+" is not responding")
+			return strings.Contains(problem, "API server https://"+p.Address()+" is not responding")
 		})
 		if round == 0 {
 			f.remove(f.namespace, "ConfigMap", "goes")
@@ -50,7 +52,7 @@ func TestWatch_ResumesAfterDisconnect(t *testing.T) {
 				t.Error("an unreachable API server changed the kind's state")
 			}
 		})
-		p.setDisconnected(false)
+		p.SetFaults(faultnet.Faults{})
 		f.eventually("what happened meanwhile is there", func() bool {
 			return f.sink.object("configMap", fmt.Sprintf("%s/meanwhile-%d", f.namespace, round)) != nil &&
 				f.sink.object("configMap", f.namespace+"/goes") == nil
@@ -71,7 +73,7 @@ func TestWatch_ResumesAfterDisconnect(t *testing.T) {
 func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
 	kubeconfig := controlPlaneKubeconfig(t)
 	p, useProxy := startTCPProxy(t, kubeconfig)
-	p.setDisconnected(true)
+	p.SetFaults(faultnet.Faults{Cut: true})
 	f := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm"}
 		useProxy(a, k)
@@ -87,7 +89,7 @@ func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
 				f.sink.dropReasons, f.sink.watches)
 		}
 	})
-	p.setDisconnected(false)
+	p.SetFaults(faultnet.Faults{})
 	f.eventually("the account recovers", func() bool {
 		return f.sink.isLive("configMap") && f.cluster.Status().Problem == ""
 	})

@@ -12,12 +12,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/fairlead/fairlead/agent/internal/config"
-	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/proto/cats"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/proto/cats"
+	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
 const podTemplate = `{"metadata":{"labels":{"app":"x"}},"spec":{"restartPolicy":"RESTART","containers":[{"name":"c","image":"i"}]}}`
@@ -290,8 +292,8 @@ func TestDenial_DropsForbiddenKindUntilPermitted(t *testing.T) {
 	})
 	// Revoking a permission does not close a running watch, so force a new request.
 	f.setRules(name, `"services","namespaces"`)
-	p.setDisconnected(true)
-	p.setDisconnected(false)
+	p.SetFaults(faultnet.Faults{Cut: true})
+	p.SetFaults(faultnet.Faults{})
 	f.eventually("config maps are dropped", func() bool {
 		return f.dropReason("configMap") != "" && len(f.sink.paths("configMap", f.namespace)) == 0
 	})

@@ -3,50 +3,32 @@ package execute
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
 
-	utilnet "k8s.io/apimachinery/pkg/util/net"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // withRequestHook returns an environment whose requests pass through a proxy, which calls before and then forwards each
 // request.
 func (env *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
 	env.t.Helper()
-	config, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
-	if err != nil {
-		env.t.Fatal(err)
-	}
-	transport, err := rest.TransportFor(config)
-	if err != nil {
-		env.t.Fatal(err)
-	}
-	target, err := url.Parse(config.Host)
-	if err != nil {
-		env.t.Fatal(err)
-	}
-	forward := &httputil.ReverseProxy{Transport: transport,
-		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
-	proxy := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		before(r)
-		forward.ServeHTTP(rw, r)
-	}))
+	proxy := httpproxy.Start(env.t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			before(r)
+			next.ServeHTTP(w, r)
+		},
+	})
+	must.NoError(env.t, proxy.SetKubeconfig(env.kubeconfig))
 	v := env.withKubeconfig("behind-a-proxy", func(c *api.Config) {
 		*onlyCluster(c) = api.Cluster{Server: proxy.URL}
 		*onlyUser(c) = api.AuthInfo{}
 	})
-	env.t.Cleanup(func() {
-		v.cluster.Close()
-		proxy.Close()
-		utilnet.CloseIdleConnectionsFor(transport)
-	})
+	env.t.Cleanup(v.cluster.Close)
 	return v
 }
 

@@ -4,11 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,16 +12,15 @@ import (
 	"time"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/yaml"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/config"
+	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/testenv/embedded"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // permissionRecorder records the permissions that requests need, such as "patch deployments.apps" or "get pods/log".
@@ -218,34 +213,18 @@ func isUntestable(permission string) bool {
 func newRecordedExecutor(t *testing.T, a *permissionRecorder) (*Executor, *cluster.Cluster) {
 	t.Helper()
 	admin := embedded.Start(t)
-	transport, err := rest.TransportFor(admin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	target, err := url.Parse(admin.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := &httputil.ReverseProxy{Transport: transport, FlushInterval: -1,
-		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if permission := requiredPermission(r); permission != "" {
-			a.mu.Lock()
-			a.used[permission] = true
-			a.mu.Unlock()
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	file := filepath.Join(t.TempDir(), "kubeconfig")
-	kubeconfig := api.NewConfig()
-	kubeconfig.Clusters["c"] = &api.Cluster{Server: server.URL}
-	kubeconfig.Contexts["c"] = &api.Context{Cluster: "c"}
-	kubeconfig.CurrentContext = "c"
-	if err := clientcmd.WriteToFile(*kubeconfig, file); err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.New(config.Account{Name: "test", KubeconfigFile: file},
+	proxy := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if permission := requiredPermission(r); permission != "" {
+				a.mu.Lock()
+				a.used[permission] = true
+				a.mu.Unlock()
+			}
+			next.ServeHTTP(w, r)
+		},
+	})
+	must.NoError(t, proxy.SetAPIServer(admin))
+	c, err := cluster.New(config.Account{Name: "test", KubeconfigFile: proxy.WriteKubeconfig(t)},
 		cluster.Options{UserAgent: "fairlead-test"})
 	if err != nil {
 		t.Fatal(err)

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,49 +13,17 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/clientcmd/api"
 )
 
 func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 	env := newTestEnv(t)
-	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	transport, err := rest.TransportFor(restConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server, err := url.Parse(restConfig.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var indexes, documents atomic.Int32
-	forward := &httputil.ReverseProxy{Transport: transport,
-		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
-	proxy := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	v := env.withRequestHook(func(r *http.Request) {
 		switch {
 		case r.URL.Path == "/openapi/v3":
 			indexes.Add(1)
 		case strings.HasPrefix(r.URL.Path, "/openapi/v3/"):
 			documents.Add(1)
-		}
-		forward.ServeHTTP(rw, r)
-	}))
-	defer func() {
-		proxy.Close()
-		utilnet.CloseIdleConnectionsFor(transport)
-	}()
-	v := env.withKubeconfig("counted", func(c *api.Config) {
-		for name := range c.Clusters {
-			c.Clusters[name] = &api.Cluster{Server: proxy.URL}
-		}
-		c.AuthInfos = nil
-		for _, kubeContext := range c.Contexts {
-			kubeContext.AuthInfo = ""
 		}
 	})
 	v.executor.schemas.indexTTL = time.Hour

@@ -5,9 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -23,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // vaultFixture has one account for a real cluster, whose kubeconfig is stored in a real Vault.
@@ -47,18 +45,14 @@ func newVaultFixture(t *testing.T) *vaultFixture {
 	if v.client, err = kubernetes.NewForConfig(v.admin); err != nil {
 		t.Fatal(err)
 	}
-	target, err := url.Parse(v.vault.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if v.vaultDown.Load() {
-			panic(http.ErrAbortHandler)
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(front.Close)
+	front := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if v.vaultDown.Load() {
+				panic(http.ErrAbortHandler)
+			}
+			next.ServeHTTP(w, r)
+		},
+	}, v.vault.URL)
 	root, err := os.ReadFile(v.vault.TokenFile)
 	if err != nil {
 		t.Fatal(err)

@@ -13,9 +13,6 @@ import (
 	"math/big"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,6 +32,7 @@ import (
 
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 func TestMain(m *testing.M) {
@@ -48,7 +46,7 @@ type vaultFixture struct {
 	*testenv.VaultServer
 
 	t     *testing.T
-	proxy *httptest.Server
+	proxy *httpproxy.Proxy
 
 	mu            sync.Mutex
 	requestCounts map[string]int
@@ -60,23 +58,19 @@ type vaultFixture struct {
 func newVaultFixture(t *testing.T) *vaultFixture {
 	t.Helper()
 	s := &vaultFixture{VaultServer: testenv.Vault(t), t: t, requestCounts: map[string]int{}}
-	target, err := url.Parse(s.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	s.proxy = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.mu.Lock()
-		s.requestCounts[r.URL.Path]++
-		s.lastHeader = r.Header.Clone()
-		unavailable := s.unavailable
-		s.mu.Unlock()
-		if unavailable {
-			panic(http.ErrAbortHandler)
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(s.proxy.Close)
+	s.proxy = httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			s.mu.Lock()
+			s.requestCounts[r.URL.Path]++
+			s.lastHeader = r.Header.Clone()
+			unavailable := s.unavailable
+			s.mu.Unlock()
+			if unavailable {
+				panic(http.ErrAbortHandler)
+			}
+			next.ServeHTTP(w, r)
+		},
+	}, s.URL)
 	return s
 }
 

@@ -6,9 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -18,9 +15,9 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
-	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // adoptFixture is a real bridge whose Clouddriver has the accounts own-1 to own-4. The fake agent caches nothing, so a
@@ -47,27 +44,22 @@ func newAdoptFixture(t *testing.T) *adoptFixture {
 	}
 	a.StartFakePlugin(accounts...)
 	a.connectAgent("eu")
-	target, err := url.Parse(a.URL)
-	must.NoError(t, err)
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.Transport = &http.Transport{DisableKeepAlives: true}
 	list := connect.NewUnaryHandler(adminv1connect.AdminServiceListAccountsProcedure, a.listAccounts)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a.mu.Lock()
-		interruptAt, interrupt := a.interruptAt, a.interrupt
-		a.mu.Unlock()
-		switch r.URL.Path {
-		case interruptAt:
-			interrupt()
-		case adminv1connect.AdminServiceListAccountsProcedure:
-			list.ServeHTTP(w, r)
-		default:
-			// Without this, an early response closes the request body while the proxy is still reading it.
-			_ = http.NewResponseController(w).EnableFullDuplex()
-			proxy.ServeHTTP(w, r)
-		}
-	}))
-	t.Cleanup(server.Close)
+	server := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			a.mu.Lock()
+			interruptAt, interrupt := a.interruptAt, a.interrupt
+			a.mu.Unlock()
+			switch r.URL.Path {
+			case interruptAt:
+				interrupt()
+			case adminv1connect.AdminServiceListAccountsProcedure:
+				list.ServeHTTP(w, r)
+			default:
+				next.ServeHTTP(w, r)
+			}
+		},
+	}, a.URL)
 	a.address = server.URL
 	t.Setenv("FAIRLEAD_BRIDGE", server.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", a.Config.Admin.TokenFile)

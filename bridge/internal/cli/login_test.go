@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 	"github.com/fairlead/fairlead/internal/testing/must"
+	"github.com/fairlead/fairlead/testenv/httpproxy"
 )
 
 // loginFixture is a bridge whose users log in with a fake provider.
@@ -209,15 +209,15 @@ func (f loginFixture) testTokenScope(t *testing.T) {
 	}))
 	defer other.Close()
 	var redirects atomic.Bool
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: f.Config.Admin.Address})
-	ingress := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if redirects.Load() {
-			http.Redirect(w, r, other.URL+r.URL.Path, http.StatusTemporaryRedirect)
-		} else {
-			proxy.ServeHTTP(w, r)
-		}
-	}))
-	defer ingress.Close()
+	ingress := httpproxy.Start(t, httpproxy.Hooks{
+		Request: func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if redirects.Load() {
+				http.Redirect(w, r, other.URL+r.URL.Path, http.StatusTemporaryRedirect)
+			} else {
+				next.ServeHTTP(w, r)
+			}
+		},
+	}, "http://"+f.Config.Admin.Address)
 	f.expectLogin(t, f.URL, 0, "Logged in")
 	f.expectLogin(t, ingress.URL, 0, "Logged in")
 	expectOutput(t, "whoami", 0, "Bridge: "+ingress.URL)
