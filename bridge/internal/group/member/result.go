@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/redact"
@@ -48,7 +49,7 @@ func (a *Result) ChangedNothing(step plan.Step) bool {
 func (a *Result) IsDryRunUnsupported() bool {
 	return slices.ContainsFunc(a.Outcome.GetFailures(), func(f *linkv1.Failure) bool {
 		return strings.Contains(f.GetMessage(), "does not support dry run") ||
-			strings.Contains(f.GetMessage(), "this agent does not support the operation")
+			legacy.IsUnsupportedOperation(f)
 	})
 }
 
