@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/cache"
+	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -505,7 +506,8 @@ func (w *fixture) startOperation(t *testing.T, account string) <-chan string {
 		defer cancel()
 		var out strings.Builder
 		if _, err := w.router.Run(ctx, account,
-			&linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "pod", Name: "x"}}}, true,
+			&linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "pod", Name: "x"}}},
+			call.Options{IsMutation: true},
 			&out); err != nil {
 			t.Error(err)
 		}
