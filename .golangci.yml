@@ -64,7 +64,7 @@ linters:
             - "!**/bridge/internal/metrics/**"
             - "!$test"
           deny:
-            - {pkg: github.com/fairlead/fairlead/bridge/internal/api, desc: "domain packages do not import the API layer"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/api/, desc: "domain packages do not import the API layer"}
         admin:
           files:
             - "**/bridge/internal/api/admin/**"
