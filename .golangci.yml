@@ -226,6 +226,7 @@ linters:
             - "**/proto/cats/*.go"
             - "**/proto/link/*.go"
             - "**/internal/health/*.go"
+            - "**/internal/reasoncode/*.go"
             - "**/internal/diagnosis/*.go"
             - "**/bridge/internal/readiness/*.go"
             - "!$test"

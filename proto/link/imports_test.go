@@ -15,6 +15,7 @@ var allowedImports = map[string]bool{
 	"cmp": true, "crypto/sha256": true, "encoding/binary": true, "errors": true, "fmt": true, "math/rand/v2": true,
 	"slices": true, "sort": true, "strconv": true, "time": true,
 	"github.com/fairlead/fairlead/internal/limits":            true,
+	"github.com/fairlead/fairlead/internal/reasoncode":        true,
 	"google.golang.org/protobuf/proto":                        true,
 	"github.com/fairlead/fairlead/proto/gen/fairlead/link/v1": true,
 }
