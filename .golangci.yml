@@ -188,6 +188,8 @@ linters:
             - "**/bridge/internal/group/groupspec/**"
             - "**/bridge/internal/group/rollout/**"
             - "!$test"
+          list-mode: lax
+          allow: [github.com/fairlead/fairlead/bridge/internal/legacy$]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal, desc: "this package is a leaf"}
         armory:

@@ -2,13 +2,13 @@ package console
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -115,7 +115,7 @@ func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 	for _, a := range r.GetAccounts() {
 		hasChange := false
 		for _, l := range a.GetLacked() {
-			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l.GetProblem(), a.GetName())}, problems
+			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l)}, problems
 			if l.GetProblem() == "" {
 				outcome.result, members, hasChange = updateResult, changes, true
 				if l.GetMissing() {
@@ -138,11 +138,11 @@ func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 
 // generalizeProblem removes the name and the times from the message about a disconnected agent, so that all
 // disconnected members share one row.
-func generalizeProblem(problem, account string) string {
-	if strings.HasPrefix(problem, fmt.Sprintf("agent for account %q is not connected", account)) {
+func generalizeProblem(l *adminv1.SyncGroupResponse_Lacking) string {
+	if l.GetProblemCode() == string(reasoncode.Disconnected) {
 		return "the agent is not connected"
 	}
-	return problem
+	return l.GetProblem()
 }
 
 // syncOutcome is the result for one resource.

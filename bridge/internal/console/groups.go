@@ -63,7 +63,8 @@ func summarizeGroup(g *adminv1.Group, health memberHealth) groupSummary {
 	}
 	if last := g.GetLast(); last != nil {
 		r := &adminv1.Rollout{Id: last.GetId(), Verb: last.GetVerb(), Target: last.GetTarget(), User: last.GetUser(),
-			Started: last.GetBegan(), State: last.GetState(), Reason: last.GetReason()}
+			Started: last.GetBegan(), State: last.GetState(), Reason: last.GetReason(),
+			ReasonCode: last.GetReasonCode()}
 		if last.GetRollbackState() != "" {
 			r.Rollback = &adminv1.Rollback{State: last.GetRollbackState(), Summary: last.GetRollback()}
 		}

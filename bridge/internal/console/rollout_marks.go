@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -40,7 +41,7 @@ func isInProgress(r *adminv1.Rollout) bool { return r.GetState() == string(rollo
 // rolloutMark returns the mark of a rollout. Only a complete rollout without a rollback is green.
 func rolloutMark(r *adminv1.Rollout) stateMark {
 	mark := stateMark{shapeFailed, stateLabel(rolloutview.DescribeState(r))}
-	switch reason := r.GetReason(); {
+	switch code := reasoncode.Code(r.GetReasonCode()); {
 	case rolloutview.IsRollingBack(r):
 		mark.Shape = shapeActive
 	case r.GetRollback().GetState() == string(rollback.Complete):
@@ -51,11 +52,11 @@ func rolloutMark(r *adminv1.Rollout) stateMark {
 	case r.GetState() == string(rollout.Partial):
 		mark.Shape = shapeWarning
 	case !isInProgress(r):
-	case strings.HasPrefix(reason, "paused"):
+	case code == reasoncode.Paused:
 		return stateMark{shapeWarning, "Paused"}
-	case strings.HasPrefix(reason, "stopping"):
+	case code == reasoncode.Stopping:
 		return stateMark{shapeWarning, "Stopping"}
-	case strings.HasPrefix(reason, "no progress"):
+	case code == reasoncode.Stalled:
 		return stateMark{shapeWarning, "Stalled"}
 	default:
 		mark.Shape = shapeActive

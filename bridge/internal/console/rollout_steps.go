@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -94,7 +95,7 @@ func waveStep(r *adminv1.Rollout, index int, links rolloutLinks) rolloutStep {
 	if total, left := wave.GetSoakMs(), wave.GetSoakLeftMs(); isInProgress(r) && rolloutview.IsSoaking(wave) {
 		step.Soak = &soakProgress{Text: rolloutview.DescribeSoak(r, wave), LeftMs: left, TotalMs: total,
 			ElapsedMs: total - min(left, total), Total: humantime.Format(rolloutview.Milliseconds(total)),
-			IsPaused: len(waiting) > 0 || rolloutMark(r).Label == "Stalled"}
+			IsPaused: len(waiting) > 0 || r.GetReasonCode() == string(reasoncode.Stalled)}
 	} else if total > 0 {
 		settings = append(settings, "soak "+rolloutview.DescribeSoak(r, wave))
 		if left > 0 && !isInProgress(r) && step.Shape == shapeHealthy { // The wave has not passed its soak.

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/bridgetest"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/integration/scenario"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/testenv"
 )
@@ -260,7 +261,7 @@ func TestRolloutPage_StaysUsableWithThousandClusters(t *testing.T) {
 		chromedp.KeyEvent(kb.ArrowUp), chromedp.KeyEvent(kb.Enter))
 	b.awaitText("#cluster", "edge-0116", "pod checkout-116: container app")
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector("#preflight details").open = true`))
-	state.Reason = rollout.PausedReason
+	state.SetReason(rollout.Problemf(reasoncode.Paused, "Orca stopped polling the task"))
 	f.recordFakeRollout("large", "everywhere", state)
 	b.awaitText("#state", "Paused")
 	b.awaitText("#reason", "Orca stopped polling the task")

@@ -97,8 +97,8 @@ func TestGroups_SelectMembersByZoneAndLabels(t *testing.T) {
 		if got := strings.Join(slices.Concat(state.Waves...), " "); got != c.members {
 			t.Errorf("zones %v and labels %v: %s", c.zones, c.labels, got)
 		}
-		if c.members == "" && state.HiddenReason != "no account matches shop-* in zone asia with env=prod" {
-			t.Error(state.HiddenReason)
+		if c.members == "" && state.HiddenProblem.Reason != "no account matches shop-* in zone asia with env=prod" {
+			t.Error(state.HiddenProblem)
 		}
 	}
 }

@@ -195,7 +195,7 @@ func TestStates_ReportMissingCommonRole(t *testing.T) {
 		w.setPermissions(1, c.read, c.write)
 		preview, err := w.groups().Inspector.PreviewDefinition(nil, &w.specs[0])
 		must.NoError(t, err)
-		for _, got := range []string{w.groups().Inspector.States()[0].WaveProblem, preview.WaveProblem} {
+		for _, got := range []string{w.groups().Inspector.States()[0].WaveProblem.Reason, preview.WaveProblem.Reason} {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("got the problem %q, want %q", got, c.want)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -138,10 +139,10 @@ func (b *fakeBridge) TakeOverRollout(ctx context.Context, id, before, owner, nam
 	})
 }
 
-func (b *fakeBridge) StopRollout(ctx context.Context, id, reason string) error {
+func (b *fakeBridge) StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error {
 	return b.query(ctx, "Stop", func() {
 		if r := b.journal[id]; r != nil && r.isUnfinished() {
-			r.StopReason = cmp.Or(r.StopReason, truncate.Text(reason, 512))
+			r.StopCode, r.StopReason = cmp.Or(r.StopCode, code), cmp.Or(r.StopReason, truncate.Text(reason, 512))
 		}
 	})
 }
@@ -153,7 +154,7 @@ func (b *fakeBridge) RolloutSignals(ctx context.Context, id string) (s store.Rol
 			notFound = sql.ErrNoRows
 			return
 		}
-		s.StopReason = b.journal[id].StopReason
+		s.StopCode, s.StopReason = b.journal[id].StopCode, b.journal[id].StopReason
 		if at, polled := b.polls[b.journal[id].TaskID]; polled {
 			s.TaskWasPolled, s.TimeSinceLastPoll = true, time.Since(at)
 		}

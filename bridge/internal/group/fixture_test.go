@@ -84,6 +84,7 @@ func withFixture(t *testing.T, test func(t *testing.T, w *fixture)) {
 		w := newFixture(3)
 		w.specs[0].Waves, w.specs[0].Settle = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
 		test(t, w)
+		w.expectReasonCodes(t)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -35,14 +36,14 @@ func (c contract) testLongText(ctx context.Context) {
 		r.Verb, r.Target, r.User, r.Bridge = long, long, long, long
 		r.ExecutionHeader, r.PipelineExecutionID, r.TaskID = long, long, long
 	})
-	must.NoError(c.t, c.StopRollout(ctx, "a", long))
+	must.NoError(c.t, c.StopRollout(ctx, "a", reasoncode.Aborted, long))
 	for field, limit := range map[*string]int{
 		&r.Verb: 32, &r.Target: 512, &r.User: 255, &r.Bridge: 190, &r.PipelineExecutionID: 64, &r.TaskID: 64,
 		&r.StopReason: 512,
 	} {
 		*field = truncate.Text(long, limit)
 	}
-	r.ExecutionHeader = store.TruncateExecutionHeader(long)
+	r.ExecutionHeader, r.StopCode = store.TruncateExecutionHeader(long), reasoncode.Aborted
 	c.expectStored(ctx, r)
 	c.expect("a")(c.ids(c.PipelineRollouts(ctx, "shops", long)))
 }
@@ -82,8 +83,12 @@ func (c contract) testOwnership(ctx context.Context) {
 func (c contract) testSignals(ctx context.Context) {
 	reasons := map[string]string{"running": "first", "interrupted": "first"}
 	for _, id := range c.createInEachState(ctx) {
-		must.NoError(c.t, errors.Join(c.StopRollout(ctx, id, "first"), c.StopRollout(ctx, id, "second")))
-		c.expect(store.RolloutSignals{StopReason: reasons[id]})(c.RolloutSignals(ctx, id))
+		must.NoError(c.t, errors.Join(c.StopRollout(ctx, id, reasoncode.Aborted, "first"), c.StopRollout(ctx, id, reasoncode.Superseded, "second")))
+		want := store.RolloutSignals{StopReason: reasons[id]}
+		if want.StopReason != "" {
+			want.StopCode = reasoncode.Aborted
+		}
+		c.expect(want)(c.RolloutSignals(ctx, id))
 	}
 	for range 2 {
 		must.NoError(c.t, c.RecordTaskPolls(ctx, []string{"task", "other", "task"}))
@@ -91,7 +96,7 @@ func (c contract) testSignals(ctx context.Context) {
 		want := store.RolloutSignals{TaskWasPolled: true, TimeSinceLastPoll: time.Hour}
 		c.expect(want)(c.RolloutSignals(ctx, "complete"))
 	}
-	must.NoError(c.t, c.StopRollout(ctx, "unknown", "first"))
+	must.NoError(c.t, c.StopRollout(ctx, "unknown", reasoncode.Aborted, "first"))
 	if _, err := c.RolloutSignals(ctx, "unknown"); !errors.Is(err, sql.ErrNoRows) {
 		c.t.Errorf("the signals of an unknown rollout: got error %v, want %v", err, sql.ErrNoRows)
 	}
@@ -145,7 +150,8 @@ func (c contract) testConcurrentRollouts(ctx context.Context) {
 	c.expect("complete interrupted partial")(c.ids(c.ConcurrentRolloutsPage(ctx, objects, day, "", 3)))
 	c.expect("running stopped")(c.ids(c.ConcurrentRolloutsPage(ctx, objects, day, "partial", 3)))
 	c.expect("interrupted rollback running stopped")(c.sortedIDs(c.ConcurrentRollouts(ctx, objects, 2*time.Hour)))
-	must.NoError(c.t, errors.Join(c.StopRollout(ctx, "interrupted", "stop"), c.StopRollout(ctx, "running", "stop")))
+	must.NoError(c.t, errors.Join(c.StopRollout(ctx, "interrupted", reasoncode.Aborted, "stop"),
+		c.StopRollout(ctx, "running", reasoncode.Aborted, "stop")))
 	c.expect("rollback running")(c.sortedIDs(c.ConcurrentRollouts(ctx, objects, 0)))
 	c.expect("")(c.ids(c.ConcurrentRollouts(ctx, []string{"unknown"}, day)))
 	c.expect("")(c.ids(c.ConcurrentRollouts(ctx, nil, day)))
@@ -158,7 +164,7 @@ func (c contract) testAbandoned(ctx context.Context) {
 	}
 	c.expect("")(c.ids(c.AbandonedRollbacks(ctx, timeout)))
 	c.advanceHour()
-	must.NoError(c.t, c.StopRollout(ctx, "running", "A stop request is not a heartbeat."))
+	must.NoError(c.t, c.StopRollout(ctx, "running", reasoncode.Aborted, "A stop request is not a heartbeat."))
 	c.expect("running undo-running")(c.sortedIDs(c.AbandonedRollouts(ctx, timeout)))
 	c.expect("undo-interrupted undo-running")(c.sortedIDs(c.AbandonedRollbacks(ctx, timeout)))
 	c.expect(true)(c.HeartbeatRollout(ctx, "undo-running", "owner"))
@@ -211,7 +217,7 @@ func (c contract) testPendingRollbacks(ctx context.Context) {
 
 func (c contract) testReopen(ctx context.Context) {
 	r := c.create(ctx, "a", "running", withRollbackVerb)
-	must.NoError(c.t, c.StopRollout(ctx, "a", "stop"))
+	must.NoError(c.t, c.StopRollout(ctx, "a", reasoncode.Aborted, "stop"))
 	r.State, r.SaveSequence, r.EncryptedOutput = "stopped", 5, []byte("output")
 	c.expect(true)(c.SaveRollout(ctx, r))
 	c.advanceHour()

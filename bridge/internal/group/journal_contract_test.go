@@ -18,6 +18,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -27,7 +28,7 @@ type contractStore interface {
 	SaveRollout(ctx context.Context, r store.Rollout) (bool, error)
 	HeartbeatRollout(ctx context.Context, id, owner string) (bool, error)
 	TakeOverRollout(ctx context.Context, id, previousOwner, owner, bridge, state string) (bool, error)
-	StopRollout(ctx context.Context, id, reason string) error
+	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
 	FindRollout(ctx context.Context, id string) ([]store.Rollout, error)

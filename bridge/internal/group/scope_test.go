@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -273,9 +274,11 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
 		want := []syncer.AccountResult{{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{
 			{Key: "configmap/kube-system/a",
-				Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
+				ProblemCode: reasoncode.OutOfScope,
+				Problem:     `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
 			{Key: "configmap/shop/a", Missing: true},
-			{Key: "secret/shop/a", Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
+			{Key: "secret/shop/a", ProblemCode: reasoncode.OutOfScope,
+				Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
 		}}}
 		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			text := strings.ToLower(op.String())

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -57,7 +58,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		want := syncer.Result{ObjectCount: 3, OutdatedKeys: []string{"configmap/n/d"}, Accounts: []syncer.AccountResult{
 			{Account: "shop-00", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: "configmap/n/b"}}},
 			{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Missing: true}}},
-			{Account: "shop-02", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Problem: "its agent is not connected"}}},
+			{Account: "shop-02", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey,
+				ProblemCode: reasoncode.Disconnected, Problem: "its agent is not connected"}}},
 		}}
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)

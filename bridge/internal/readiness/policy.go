@@ -52,6 +52,8 @@ type Assessment struct {
 	TimeUntilHealthy time.Duration
 	// LogLines are the last log lines of a failing container. They must not be stored or logged.
 	LogLines []string
+	// causeType is the type of the first cause in Reason.
+	causeType linkv1.Cause_Type
 }
 
 // Assess returns the health of an object, which is decoded JSON. causes are the causes that the agent reported for the

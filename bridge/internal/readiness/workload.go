@@ -67,7 +67,7 @@ func (p Policy) assessWorkload(object map[string]any, causes []*linkv1.Cause) As
 	}
 	a.Reason = prefix + describeCauses(causes, true) + suffix
 	a.Summary = prefix + describeCauses(causes, false) + suffix
-	a.LogLines = p.logLines(causes)
+	a.LogLines, a.causeType = p.logLines(causes), causes[0].GetType()
 	return a
 }
 

@@ -40,7 +40,7 @@ var (
 	}
 	reopenRollbackStmt = statement{
 		name: "reopen rollback", indexName: "PRIMARY",
-		text: `state = 'running', stop_reason = '', seq = 0, owner = ?, redacted_by = ?, bridge = ?,
+		text: `state = 'running', stop_reason = '', stop_code = NULL, seq = 0, owner = ?, redacted_by = ?, bridge = ?,
  user = ?, execution = ?, plan = ?, detail = ? WHERE id = ? AND owner = ?`,
 	}
 )

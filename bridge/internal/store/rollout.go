@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
@@ -29,6 +30,8 @@ type Rollout struct {
 	SaveSequence int64
 	// StopReason is set when a stop has been requested. The owner must then stop the rollout.
 	StopReason string
+	// StopCode is the code of StopReason. It is empty if an older bridge requested the stop.
+	StopCode reasoncode.Code
 	// Queries that list rollouts leave EncryptedCommand, EncryptedOutput and EncryptedDetail nil, unless their
 	// documentation states otherwise.
 	EncryptedCommand, EncryptedOutput, EncryptedDetail []byte
@@ -82,9 +85,9 @@ func (s *Store) SaveRollout(ctx context.Context, r Rollout) (owned bool, err err
 
 // StopRollout asks the process that runs an unfinished rollout to stop it. If a stop was already requested, the earlier
 // reason is kept.
-func (s *Store) StopRollout(ctx context.Context, id, reason string) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_reason = ?
- WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, truncate.Text(reason, 512), id)
+func (s *Store) StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error {
+	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_change SET stop_code = ?, stop_reason = ?
+ WHERE id = ? AND stop_reason = '' AND state IN ('running', 'interrupted')`, string(code), truncate.Text(reason, 512), id)
 	if err != nil {
 		return fmt.Errorf("cannot stop rollout %s: %w", id, err)
 	}
@@ -181,7 +184,7 @@ func (s *Store) AbandonedRollouts(ctx context.Context, timeout time.Duration) ([
 func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 	args ...any) (list []Rollout, err error) {
 	err = s.eachRow(ctx, `SELECT id, grp, verb, target, user, execution, pipeline, task, bridge, owner, state, waves,
- plan, seq, stop_reason, `+blobs+`, redacted_by = owner, began,
+ plan, seq, stop_reason, COALESCE(stop_code, ''), `+blobs+`, redacted_by = owner, began,
  CAST(`+nowExpression+` AS SIGNED) - began, CAST(`+nowExpression+` AS SIGNED) - seen FROM fairlead_group_change `+condition, args,
 		func(rows *sql.Rows) error {
 			var r Rollout
@@ -189,7 +192,7 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 			var redacted bool
 			err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.User, &r.ExecutionHeader, &r.PipelineExecutionID,
 				&r.TaskID, &r.Bridge, &r.Owner, &r.State, &r.StartedWaveCount, &r.Plan, &r.SaveSequence, &r.StopReason,
-				&r.EncryptedCommand, &r.EncryptedOutput,
+				&r.StopCode, &r.EncryptedCommand, &r.EncryptedOutput,
 				&r.EncryptedDetail, &redacted, &r.StartedAt, &age, &heartbeatAge)
 			if !redacted && redact.MayHaveTouchedSecret(r.Verb, r.Target) {
 				r.Plan = redactPlan(r.Plan)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file has the queries that find overlapping rollouts and track Orca's polls.
@@ -77,6 +79,7 @@ func (s *Store) RolloutsOfObject(ctx context.Context, group, object string, limi
 // Orca last polled its task.
 type RolloutSignals struct {
 	StopReason string
+	StopCode   reasoncode.Code
 	// TaskWasPolled is true if Orca has polled the rollout's task, and TimeSinceLastPoll is the time since the last
 	// poll.
 	TaskWasPolled     bool
@@ -86,9 +89,10 @@ type RolloutSignals struct {
 // RolloutSignals returns a rollout's stop request and the time since Orca last polled it. It uses only primary keys.
 func (s *Store) RolloutSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
 	var age sql.NullInt64
-	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, CAST(`+nowExpression+` AS SIGNED) - p.polled
+	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, COALESCE(c.stop_code, ''),
+ CAST(`+nowExpression+` AS SIGNED) - p.polled
  FROM fairlead_group_change c LEFT JOIN fairlead_task_poll p ON p.task = c.task WHERE c.id = ?`, id).
-		Scan(&signals.StopReason, &age)
+		Scan(&signals.StopReason, &signals.StopCode, &age)
 	if err != nil {
 		return signals, fmt.Errorf("cannot read the signals of rollout %s: %w", id, err)
 	}

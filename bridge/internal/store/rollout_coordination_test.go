@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -79,8 +80,8 @@ func testConcurrentRollouts(t *testing.T, d *storetest.DB) {
 		must.NoError(t, s.CreateRollout(ctx, newRollout(id, "group-"+id, state, 0), "a", "b"))
 	}
 	must.NoError(t, s.CreateRollout(ctx, newRollout("unrelated", "shops", "running", 0), "c"))
-	must.NoError(t, s.StopRollout(ctx, "stopping", "aborted"))
-	must.NoError(t, s.StopRollout(ctx, "superseded", "superseded"))
+	must.NoError(t, s.StopRollout(ctx, "stopping", reasoncode.Aborted, "aborted"))
+	must.NoError(t, s.StopRollout(ctx, "superseded", reasoncode.Aborted, "superseded"))
 	d.Exec(t, `UPDATE fairlead_group_change SET seen = 1 WHERE id IN ('old', 'running', 'interrupted')`)
 	list, err := s.ConcurrentRollouts(ctx, []string{"a", "b", "d"}, time.Hour)
 	got := slices.Sorted(slices.Values(rolloutIDs(t)(list, err)))
@@ -134,8 +135,8 @@ func testStopRequests(t *testing.T, d *storetest.DB) {
 	for state, want := range map[string]string{"running": "first", "interrupted": "first", "complete": ""} {
 		c := newRollout(state, "shops", state, 0)
 		must.NoError(t, s.CreateRollout(ctx, c))
-		must.NoError(t, s.StopRollout(ctx, c.ID, "first"))
-		must.NoError(t, s.StopRollout(ctx, c.ID, "second"))
+		must.NoError(t, s.StopRollout(ctx, c.ID, reasoncode.Aborted, "first"))
+		must.NoError(t, s.StopRollout(ctx, c.ID, reasoncode.Aborted, "second"))
 		_, err := s.SaveRollout(ctx, c) // The owner's writes must not clear the request.
 		must.NoError(t, err)
 		if signals, err := s.RolloutSignals(ctx, c.ID); err != nil || signals.StopReason != want {

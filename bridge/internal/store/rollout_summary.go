@@ -5,6 +5,9 @@ import (
 	"database/sql"
 	"fmt"
 	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // RolloutSummary is a row of fairlead_group_change without its large columns.
@@ -14,13 +17,20 @@ type RolloutSummary struct {
 	StartedAt int64
 }
 
+// These conditions find a reason code in the JSON of a plan. A message cannot match, because its quotes are escaped.
+const (
+	isPaused = `(plan LIKE '%"reasonCode":"` + string(reasoncode.Paused) + `"%' OR ` +
+		legacy.PausedRolloutSQL + `)`
+	hasEarlierFailure = `(plan LIKE '%"reasonCode":"` + string(reasoncode.FailedEarlier) + `"%' OR ` +
+		legacy.FailedEarlierSQL + `)`
+)
+
 // HaltedRollouts returns the rollouts that were stopped, interrupted or paused within window, newest first. The query
-// uses the index state_seen_idx. It detects a pause by a text search in the plan column, so the caller must decode the
-// plan to confirm the pause.
+// uses the index state_seen_idx.
 func (s *Store) HaltedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT id, grp, verb, target, began FROM fairlead_group_change
  WHERE state IN ('stopped', 'interrupted', 'running') AND seen > `+nowExpression+` - ?
- AND (state <> 'running' OR plan LIKE '%"reason":"paused%') ORDER BY began DESC, id LIMIT ?`,
+ AND (state <> 'running' OR `+isPaused+`) ORDER BY began DESC, id LIMIT ?`,
 		window.Milliseconds(), limit)
 }
 
@@ -41,7 +51,7 @@ const hasFailedMembers = `(plan LIKE '%"phase":"failed"%' OR plan NOT LIKE '%"ph
 func (s *Store) HaltedOrFailedRollouts(ctx context.Context, window time.Duration, limit int) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT id, grp, verb, target, began FROM fairlead_group_change
  WHERE state IN ('stopped', 'interrupted', 'running', 'partial') AND seen > `+nowExpression+` - ?
- AND (state <> 'running' OR plan LIKE '%"reason":"paused%')
+ AND (state <> 'running' OR `+isPaused+`)
  AND (state <> 'partial' OR (verb <> ? AND `+hasFailedMembers+`)) ORDER BY began DESC, id LIMIT ?`,
 		window.Milliseconds(), RollbackVerb, limit)
 }
@@ -51,7 +61,7 @@ func (s *Store) HaltedOrFailedRollouts(ctx context.Context, window time.Duration
 func (s *Store) RolloutsWithoutFailures(ctx context.Context, startedAfter int64) ([]RolloutSummary, error) {
 	return s.rolloutSummaries(ctx, `SELECT '', grp, verb, target, MAX(began) FROM fairlead_group_change
  WHERE began > ? AND verb <> ? AND (state = 'complete' OR (state = 'partial' AND NOT `+hasFailedMembers+`
- AND plan NOT LIKE '%failed earlier in this pipeline%')) GROUP BY grp, verb, target`, startedAfter, RollbackVerb)
+ AND NOT `+hasEarlierFailure+`)) GROUP BY grp, verb, target`, startedAfter, RollbackVerb)
 }
 
 func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any) (list []RolloutSummary, err error) {

@@ -38,9 +38,9 @@ func (g *GroupsHandler) AuthorizeCommand(ctx context.Context, name string) (isGr
 		if err := g.Authorize(ctx, name); err != nil {
 			return true, err
 		}
-		if state.HiddenReason != "" {
+		if state.HiddenProblem.Reason != "" {
 			return true, connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("group %q is unavailable: %s", name, state.HiddenReason))
+				fmt.Errorf("group %q is unavailable: %s", name, state.HiddenProblem.Reason))
 		}
 		return true, nil
 	}

@@ -69,7 +69,9 @@ func (g *GroupsHandler) addSettings(ctx context.Context, msg *adminv1.Group) err
 }
 
 func stateToProto(s registry.State) *adminv1.Group {
-	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenReason, WaveProblem: s.WaveProblem}
+	msg := &adminv1.Group{Name: s.Name, Problem: s.HiddenProblem.Reason,
+		ProblemCode: string(s.HiddenProblem.ReasonCode),
+		WaveProblem: s.WaveProblem.Reason, WaveProblemCode: string(s.WaveProblem.ReasonCode)}
 	for i, wave := range s.Waves {
 		msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave,
 			SoakMs:        uint32(s.WaveSettings[i].Soak.Milliseconds()),
@@ -116,13 +118,13 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	response := &adminv1.SyncGroupResponse{
 		Objects: uint32(result.ObjectCount), Outdated: result.OutdatedKeys, Error: result.Error,
-		OutdatedCauses: result.OutdatedCauses, RolloutId: rolloutID,
+		OutdatedCauses: result.OutdatedCauses, RolloutId: rolloutID, ErrorCode: string(result.ErrorCode),
 	}
 	for _, s := range result.Accounts {
 		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}
 		for _, l := range s.OutOfSyncObjects {
 			msg.Lacked = append(msg.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Key, Missing: l.Missing,
-				Problem: l.Problem})
+				Problem: l.Problem, ProblemCode: string(l.ProblemCode)})
 		}
 		response.Accounts = append(response.Accounts, msg)
 	}
@@ -140,7 +142,7 @@ func (g *GroupsHandler) SetGroup(ctx context.Context,
 	response := &adminv1.SetGroupResponse{Warnings: g.Groups.Inspector.DefinitionWarnings(name)}
 	for _, s := range g.Groups.Inspector.States() {
 		if s.Name == name {
-			response.WaveProblem = s.WaveProblem
+			response.WaveProblem = s.WaveProblem.Reason
 		}
 	}
 	return connect.NewResponse(response), nil

@@ -65,8 +65,9 @@ func (h *ProblemsHandler) ListGroupProblems(ctx context.Context, r *connect.Requ
 	}
 	if r.Msg.GetAccount() == "" {
 		for _, s := range VisibleStates(ctx, h.Groups) {
-			if reason := cmp.Or(s.HiddenReason, s.WaveProblem); reason != "" {
-				response.Groups = append(response.Groups, &adminv1.GroupProblem{Group: s.Name, Reason: reason})
+			if p := cmp.Or(s.HiddenProblem, s.WaveProblem); p.ReasonCode != "" {
+				response.Groups = append(response.Groups,
+					&adminv1.GroupProblem{Group: s.Name, Reason: p.Reason, ReasonCode: string(p.ReasonCode)})
 			}
 		}
 	}
@@ -120,7 +121,8 @@ func rolloutProblem(s rolloutstatus.Status, account string, now time.Time) *admi
 	}
 	problem := &adminv1.RolloutProblem{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
-		Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason, Fix: warning.Fix,
+		Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason, ReasonCode: string(s.ReasonCode),
+		Fix: warning.Fix,
 	}
 	if s.Rollback != nil {
 		problem.Rollback = s.Rollback.Summary()
@@ -138,7 +140,7 @@ func rolloutProblem(s rolloutstatus.Status, account string, now time.Time) *admi
 	}
 	for _, m := range s.Members {
 		if m.Phase == rollout.Failed && (problem.GetFailedAccount() == "" || m.Name == account) {
-			problem.FailedAccount, problem.Failure = m.Name, m.Reason
+			problem.FailedAccount, problem.Failure, problem.FailureCode = m.Name, m.Reason, string(m.ReasonCode)
 		}
 	}
 	return problem

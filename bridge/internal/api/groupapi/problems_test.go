@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
@@ -20,7 +21,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 	}{
 		{name: "stopped three days ago", state: "stopped", age: 72 * time.Hour, want: "stopped"},
 		{name: "interrupted", state: "interrupted", want: "interrupted"},
-		{name: "paused", state: "running", reason: "paused: Orca does not poll", want: "paused"},
+		{name: "paused", state: "running", reason: "Paused", want: "paused"},
 		{name: "running", state: "running"},
 		{name: "complete", state: "complete"},
 		{name: "partial", state: "partial", want: "partial"},
@@ -33,7 +34,7 @@ func TestRolloutProblem_ClassifiesRollouts(t *testing.T) {
 		{name: "failed account", state: "stopped", account: "failed", want: "stopped"},
 		{name: "pending account", state: "stopped", account: "pending"},
 	} {
-		status := rolloutstatus.Status{State: c.state, Reason: c.reason, Rollback: c.rollback,
+		status := rolloutstatus.Status{State: c.state, ReasonCode: reasoncode.Code(c.reason), Rollback: c.rollback,
 			UpdatedAt: now.Add(-c.age),
 			Members: []rollout.Member{{Name: "changed", Phase: rollout.Healthy, Changed: true},
 				{Name: "failed", Phase: rollout.Failed}, {Name: "pending", Phase: rollout.Pending}}}

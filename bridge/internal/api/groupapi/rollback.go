@@ -39,11 +39,11 @@ func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollbac
 	}
 	for _, m := range report.Members {
 		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason,
-			FromEarlierRun: m.IsFromEarlierRun}
+			ReasonCode: string(m.ReasonCode), FromEarlierRun: m.IsFromEarlierRun}
 		for _, o := range m.Objects {
 			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: plan.NormalizeKind(o.Ref.Kind),
 				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason,
-				FromEarlierRun: o.IsFromEarlierRun})
+				ReasonCode: string(o.ReasonCode), FromEarlierRun: o.IsFromEarlierRun})
 		}
 		message.Members = append(message.Members, member)
 	}

@@ -68,12 +68,13 @@ func rolloutToProto(ctx context.Context, s rolloutstatus.Status) *adminv1.Rollou
 	message := &adminv1.Rollout{
 		Id: s.ID, Group: s.Group, Verb: s.Verb, Target: s.Target, User: s.User, Execution: s.ExecutionID,
 		Started: timestamppb.New(s.StartedAt), Updated: timestamppb.New(s.UpdatedAt), State: s.State, Reason: s.Reason,
-		Diff: s.Diff.ToProto(), Rollback: rollbackToProto(s.Group, s.Rollback), Application: s.Application,
+		ReasonCode: string(s.ReasonCode),
+		Diff:       s.Diff.ToProto(), Rollback: rollbackToProto(s.Group, s.Rollback), Application: s.Application,
 		AbortEffect: string(s.AbortEffect),
 	}
 	for _, m := range s.Members {
-		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason, Changed: m.Changed,
-			Summary: m.Summary, Degraded: m.IsDegraded}
+		member := &adminv1.Rollout_Member{Account: m.Name, State: string(m.Phase), Reason: m.Reason,
+			ReasonCode: string(m.ReasonCode), Changed: m.Changed, Summary: m.Summary, Degraded: m.IsDegraded}
 		if m.Wave == 0 {
 			message.WithoutWave = append(message.WithoutWave, member)
 			continue
@@ -133,7 +134,7 @@ func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adm
 		last = &adminv1.Group_Last{
 			Verb: s.Verb, Target: s.Target, User: s.User, State: s.State, Began: timestamppb.New(s.StartedAt),
 			Accounts: map[string]string{}, Rollback: rollback.GetSummary(), RollbackState: rollback.GetState(),
-			Id: s.ID, Reason: s.Reason,
+			Id: s.ID, Reason: s.Reason, ReasonCode: string(s.ReasonCode),
 		}
 		for _, m := range s.Members {
 			switch m.Phase {

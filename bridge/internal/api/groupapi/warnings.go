@@ -20,6 +20,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/english"
 	"github.com/fairlead/fairlead/internal/humantime"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -107,7 +108,7 @@ func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 	switch outcome := rollout.Outcome(s.State); {
 	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
 		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
-	case outcome == rollout.Running && strings.HasPrefix(s.Reason, "paused"):
+	case s.ReasonCode == reasoncode.Paused:
 		return Warning{
 			Text: subject + " is " + s.Reason,
 			Fix:  `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
@@ -116,8 +117,8 @@ func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 		return Warning{}, false
 	}
 	text := fmt.Sprintf("%s was %s %s", subject, s.State, humantime.FormatAgo(s.UpdatedAt, time.Now()))
-	if where, found := strings.CutPrefix(s.Reason, "rollout stopped "); found {
-		text += " " + where
+	if s.StopDetail != "" {
+		text += " " + s.StopDetail
 	} else if s.Reason != "" {
 		text += ": " + s.Reason
 	}

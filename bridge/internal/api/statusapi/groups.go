@@ -31,17 +31,17 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
 	for _, state := range groupapi.VisibleStates(ctx, s.Groups) {
-		if state.HiddenReason != "" {
+		if state.HiddenProblem.Reason != "" {
 			groups.UnavailableReasons = append(groups.UnavailableReasons,
-				fmt.Sprintf("group %q: %s", state.Name, state.HiddenReason))
+				fmt.Sprintf("group %q: %s", state.Name, state.HiddenProblem.Reason))
 		}
 		if s.Groups.Guard.DescribeFreeze(state.Name) != "" {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}
-		if state.WaveProblem != "" {
+		if state.WaveProblem.Reason != "" {
 			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
 				Code: reasoncode.InvalidConfiguration,
-				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem),
+				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem.Reason),
 				Fix:  "until then, every rollout of the group fails without changing anything",
 			})
 		}

@@ -15,8 +15,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutview"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -123,8 +125,17 @@ func watchRollouts(o *cmdutil.Options, c *cobra.Command, rollouts []*adminv1.Rol
 			if rollouts[i], err = pollRollout(o, c, r.GetGroup(), r.GetId()); err != nil {
 				return err
 			}
+			if code := rolloutCode(r); code == rolloutCode(rollouts[i]) &&
+				(code == reasoncode.Stalled || code == reasoncode.StageAbandoned) {
+				// These reasons have a duration that changes on every poll, so print only the first one.
+				printed[i] = append(printed[i], rollouts[i].GetReason())
+			}
 		}
 	}
+}
+
+func rolloutCode(r *adminv1.Rollout) reasoncode.Code {
+	return legacy.RolloutCode(r.GetReasonCode(), r.GetReason())
 }
 
 // pollRollout reads a rollout that is known to exist, and retries errors for up to WatchRetryTimeout. It also retries
@@ -192,9 +203,6 @@ func progressLines(r *adminv1.Rollout) (lines []string) {
 		}
 	}
 	if reason := r.GetReason(); rolloutview.IsRunning(r) && reason != "" {
-		if strings.HasPrefix(reason, "no progress") { // Cut off the duration, which changes on every poll.
-			reason, _, _ = strings.Cut(reason, " for ")
-		}
 		lines = append(lines, reason)
 	}
 	if rolloutview.IsRollingBack(r) {

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -92,7 +93,8 @@ func (r *Recorder) tryStorePreviousState(ctx context.Context, detail *journal.Me
 		var outcomes []rollback.Outcome
 		found, err := r.States.Load(ctx, r.Lease.Row.ID, r.Member, &r.entries, &outcomes)
 		if err != nil {
-			return rollout.Problemf("%s", err), !errors.Is(err, journal.ErrStateUnreadable)
+			return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", err),
+				!errors.Is(err, journal.ErrStateUnreadable)
 		}
 		if r.isStored = found; found {
 			for _, o := range outcomes {
@@ -107,7 +109,7 @@ func (r *Recorder) tryStorePreviousState(ctx context.Context, detail *journal.Me
 		return problem, false
 	}
 	if err := r.States.Store(ctx, r.row(store.BeforeChange, r.Lease.Row.Owner), r.entries); err != nil {
-		return rollout.Problemf("%s", err), !errors.Is(err, rollback.ErrTooLarge)
+		return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", err), !errors.Is(err, rollback.ErrTooLarge)
 	}
 	r.isStored = true
 	return rollout.Problem{}, false
@@ -152,7 +154,7 @@ func (r *Recorder) readEntries(ctx context.Context, detail *journal.MemberDetail
 			}
 		}
 		if size > rollback.MaxDecodedBytes {
-			return rollout.Problemf("%s", rollback.ErrTooLarge), false
+			return rollout.Problemf(reasoncode.PreviousStateMissing, "%s", rollback.ErrTooLarge), false
 		}
 	}
 	return rollout.Problem{}, true
@@ -308,7 +310,7 @@ func (r *Recorder) CheckPreviousState(ctx context.Context, detail *journal.Membe
 		return previousStateFailure(problem)
 	}
 	if _, err := r.States.Codec.Encode(r.entries); err != nil {
-		return previousStateFailure(rollout.Problemf("%s", err))
+		return previousStateFailure(rollout.Problemf(reasoncode.PreviousStateMissing, "%s", err))
 	}
 	return rollout.Result{Code: rollout.Success}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -96,7 +97,7 @@ func (c *Checker) WaitUntilHealthy(ctx context.Context, a rollout.HealthCheck,
 	c.Client = c.Client.WithRepeatedReads()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	problem := rollout.Problem{Reason: "the resource could not be read"}
+	problem := rollout.Problemf(reasoncode.Timeout, "the resource could not be read")
 	for verify := a.VerifyAllObjects; ctx.Err() == nil; verify = true {
 		step, o := c.readWorstStatus(ctx, verify)
 		if o.result != nil {
@@ -260,7 +261,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 			<-ctx.Done()
 		}
 		reason := t.Ref.String() + ": " + a.ToProblem(nil, step.MayTouchSecret).Reason
-		return objectStatus{problem: rollout.Problem{Reason: reason}}
+		return objectStatus{problem: rollout.Problem{ReasonCode: a.ReasonCode(), Reason: reason}}
 	}
 	current := a.Decoder.ContentFingerprint(live)
 	if t.FingerprintAfter == nil { // Release 0.2.0 stored no fingerprint after a change, so use the current one.
@@ -268,8 +269,11 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		c.Detail.Objects[key] = t
 	}
 	finalResult := func(verdict rollout.ResultCode, format string, args ...any) objectStatus {
-		return objectStatus{result: &rollout.Result{Code: verdict, Problem: rollout.Problemf(format, args...)},
-			live: live, restartCount: a.Outcome.RestartCount}
+		result := &rollout.Result{Code: verdict}
+		if verdict != rollout.Success {
+			result.Problem = rollout.Problemf(reasoncode.ConcurrentChange, format, args...)
+		}
+		return objectStatus{result: result, live: live, restartCount: a.Outcome.RestartCount}
 	}
 	switch {
 	case live == nil && t.Ref.IsJobOrPod():
@@ -328,7 +332,9 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 func HealthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Problem {
 	reason := truncate.Text(status.Reason, member.MaxReasonLength)
 	if mayQuoteSecret {
-		return rollout.Problem{Reason: redact.HealthMessage, Summary: redact.HealthMessage, Detail: reason}
+		return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: redact.HealthMessage,
+			Summary: redact.HealthMessage, Detail: reason}
 	}
-	return rollout.Problem{Reason: reason, Summary: truncate.Text(status.Summary, member.MaxReasonLength)}
+	return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: reason,
+		Summary: truncate.Text(status.Summary, member.MaxReasonLength)}
 }

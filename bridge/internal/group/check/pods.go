@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -53,7 +54,7 @@ func (c *Checker) checkSoakedPods(ctx context.Context, key string, o objectStatu
 	}
 	c.updateSoak(key, func(s *journal.SoakedObject) { s.ReadyPodUIDs, s.PodsListedAt = ready, time.Now() })
 	if pods != nil && len(t.Soak.ReadyPodUIDs) > 0 && countRemainingPods(t.Soak.ReadyPodUIDs, pods) == 0 {
-		r = unknownHealth(rollout.Problemf("%s: all pods were replaced", t.Ref))
+		r = unknownHealth(rollout.Problemf(reasoncode.PodsReplaced, "%s: all pods were replaced", t.Ref))
 		r.PodsWereReplaced = true
 	}
 	return r
@@ -71,7 +72,8 @@ func (c *Checker) readPods(ctx context.Context, key string, o objectStatus) ([]p
 		return nil, success // A retry cannot succeed, so rely on the workload's status, like every other health check.
 	}
 	if !a.OK() {
-		return nil, unknownHealth(rollout.Problemf("%s: cannot list pods: %s", t.Ref, a.ToProblem(nil, false).Reason))
+		return nil, unknownHealth(rollout.Problemf(a.ReasonCode(), "%s: cannot list pods: %s", t.Ref,
+			a.ToProblem(nil, false).Reason))
 	}
 	restarts := map[string]int64{}
 	for _, pod := range pods {
@@ -135,7 +137,8 @@ func restartProblem(workload plan.Ref, pod, container plan.Object) rollout.Probl
 			cause += ", out of memory (OOMKilled)"
 		}
 	}
-	return rollout.Problem{Reason: fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
+	return rollout.Problem{ReasonCode: reasoncode.ContainerRestarted,
+		Reason:  fmt.Sprintf("%s: pod %.253q, %s", workload, pod.Ref().Name, cause),
 		Summary: fmt.Sprintf("%s: %s", workload, cause)}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file runs the SoakCheck action: it verifies that one member stays healthy for a few seconds.
@@ -76,7 +77,7 @@ func (c *Checker) soakObjects(ctx context.Context, a rollout.SoakCheck) rollout.
 	end := time.Now().Add(a.Duration)
 	result := c.watchObjects(ctx, watched, end, a.IsLast)
 	if result.Code == rollout.Success && backoff.Sleep(ctx, time.Until(end)) != nil {
-		return unknownHealth(rollout.Problemf("the check was interrupted"))
+		return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
 	}
 	for _, step := range polled {
 		if result.Code == rollout.Success {
@@ -137,7 +138,7 @@ func (c *Checker) soakObject(ctx context.Context, step plan.Step, duration time.
 		// Poll if the agent is too old to support watching, and therefore returned the same version immediately.
 		if version == previous &&
 			backoff.Sleep(ctx, min(member.RetryInterval-time.Since(start), time.Until(end))) != nil {
-			return unknownHealth(rollout.Problemf("the check was interrupted"))
+			return unknownHealth(rollout.Problemf(reasoncode.Interrupted, "the check was interrupted"))
 		}
 	}
 }

@@ -15,7 +15,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -73,7 +75,7 @@ type memberComparison struct {
 	autoscalers *namespaceAutoscalers
 	results     []resourceResult
 	// problem is why the member cannot be compared. If it is set, the results are discarded.
-	problem string
+	problem rollout.Problem
 }
 
 type resourceResult struct {
@@ -115,13 +117,13 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 	collector := diff.Collector{Audience: diff.Privileged}
 	member.ForEach(run.members, func(i int, account string) {
 		c := run.states[i]
-		if run.states[i] = nil; c.problem == "" {
+		if run.states[i] = nil; c.problem.ReasonCode == "" {
 			fn(c)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if c.problem != "" {
-			collector.AddNotCompared(account, c.problem)
+		if c.problem.ReasonCode != "" {
+			collector.AddNotCompared(account, c.problem.ReasonCode, c.problem.Reason)
 			return
 		}
 		for _, r := range c.results {
@@ -139,18 +141,18 @@ func (run *comparison) compare(ctx context.Context, command string, fn func(*mem
 // recordFailure returns the unknown result for a failed operation. If no later operation can succeed either, it sets
 // c.problem. If secret is true, the result has only the invalid fields from the cluster's message.
 func (c *memberComparison) recordFailure(a member.Result, secret bool) diff.Result {
-	r := diff.Result{Action: diff.Unknown, Note: a.ErrorMessage(nil)}
+	r := diff.Result{Action: diff.Unknown, ReasonCode: a.ReasonCode(), Note: a.ErrorMessage(nil)}
 	switch failures := a.Outcome.GetFailures(); {
 	case c.ctx.Err() != nil:
-		c.problem = "timed out after " + comparisonTimeout.String()
+		c.problem = rollout.Problemf(reasoncode.Timeout, "timed out after %s", comparisonTimeout)
 	case a.IsDisconnected():
-		c.problem = r.Note
+		c.problem = rollout.Problem{ReasonCode: r.ReasonCode, Reason: r.Note}
 		if errors.As(a.Err, new(*operations.DisconnectedError)) { // Its message differs for each member.
-			c.problem = diff.NoteDisconnected
+			c.problem.Reason = diff.NoteDisconnected
 		}
 	case len(failures) == 0:
 	case failures[0].GetCause() == linkv1.Failure_CAUSE_UNREACHABLE:
-		c.problem = "the agent cannot reach the API server"
+		c.problem = rollout.Problemf(reasoncode.Unreachable, "the agent cannot reach the API server")
 	case secret:
 		r.Note = redact.FailureWithFields(failures[0])
 	case failures[0].GetCause() == linkv1.Failure_CAUSE_SERVER:

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file runs "fairlead group drift", which compares the live objects of a group's members with its desired state.
@@ -64,7 +65,8 @@ func (cr *Comparer) Drift(ctx context.Context, canView registry.Visibility, name
 	}
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
 		for _, o := range objects {
-			if c.results = append(c.results, resourceResult{o.Step.Ref, c.checkObject(spec, o)}); c.problem != "" {
+			if c.results = append(c.results,
+				resourceResult{o.Step.Ref, c.checkObject(spec, o)}); c.problem.ReasonCode != "" {
 				return
 			}
 		}
@@ -132,14 +134,14 @@ func (cr *Comparer) loadDeployedObjects(ctx context.Context, canView registry.Vi
 // checkObject compares one deployed object with its live object. It needs one read if the object has not drifted.
 func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) diff.Result {
 	if o.problem != "" {
-		return diff.Result{Action: diff.Unknown, Note: o.problem}
+		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.Outdated, Note: o.problem}
 	}
 	step, err := c.comparer.DesiredState.StepFor(c.ctx, spec, o.Object, c.member)
-	if err == nil {
-		err = c.comparer.Directory.ValidateScope(c.ctx, c.member, o.Plan)
-	}
 	if err != nil {
-		return diff.Result{Action: diff.Unknown, Note: err.Error()}
+		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.SubstitutionFailed, Note: err.Error()}
+	}
+	if err := c.comparer.Directory.ValidateScope(c.ctx, c.member, o.Plan); err != nil {
+		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.OutOfScope, Note: err.Error()}
 	}
 	get := member.NewGet(step.Ref)
 	get.ManagedFields = true

@@ -13,7 +13,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -70,9 +72,9 @@ func (cr *Comparer) preview(ctx context.Context, spec *groupspec.Spec, members [
 	survey := &versionSurvey{spec: spec, isReusable: map[string]map[string]bool{}}
 	run.prepare(func(c *memberComparison) {
 		if p := set.Plans[c.member]; p.PlanningFailed() {
-			c.problem = p.Problem.Reason
+			c.problem = p.Problem
 		} else if err := cr.Directory.ValidateScope(c.ctx, c.member, p.Plan); err != nil {
-			c.problem = err.Error()
+			c.problem = rollout.Problemf(reasoncode.OutOfScope, "%s", err)
 		} else {
 			c.surveyVersions(survey, p.Plan)
 		}

@@ -31,7 +31,7 @@ func (c *memberComparison) previewPlan(original *plan.Plan, reused map[string]st
 	deployedNames := map[string]string{}
 	for i, step := range p.Steps {
 		result, name := c.previewStep(p, i, reused, deployedNames)
-		if c.problem != "" {
+		if c.problem.ReasonCode != "" {
 			return
 		}
 		if deployedNames[step.Ref.Key()] = name; step.Ref.Name == "" {

@@ -54,7 +54,7 @@ func (c *memberComparison) surveyVersions(survey *versionSurvey, p *plan.Plan) {
 			failure := c.recordFailure(result, step.MayTouchSecret)
 			c.versions[step.Ref.Key()].failure = &failure
 		}
-		if c.problem != "" {
+		if c.problem.ReasonCode != "" {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -40,9 +41,9 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		return rollout.Result{Problem: p.Problem, NothingChanged: true}
 	}
 	// The member's restrictions and permissions may have changed since the dry run.
-	if err := cmp.Or(ap.Directory.ValidateScope(ctx, account, p.Plan),
-		ap.Directory.Authorize(ctx, registry.ActionWrite, account)); err != nil {
-		return rollout.Result{Problem: rollout.Problemf("%s", err), NothingChanged: true}
+	if err := cmp.Or(reasoncode.OutOfScope.Wrap(ap.Directory.ValidateScope(ctx, account, p.Plan)),
+		reasoncode.PermissionDenied.Wrap(ap.Directory.Authorize(ctx, registry.ActionWrite, account))); err != nil {
+		return rollout.Result{Problem: rollout.ProblemOf(err), NothingChanged: true}
 	}
 	hasLedger := a.Resumed && ap.waitForOriginalAgent(ctx, account, detail)
 	recorder := ap.newStateRecorder(ap.client, account, a.Resumed)
@@ -80,7 +81,8 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 		if !failed.OK() {
 			recorder.RecordFailure(i, false)
 			problem := failed.ToProblem(nil, step.MayTouchSecret)
-			return ap.stepFailure(account, step, rollout.Problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
+			return ap.stepFailure(account, step, rollout.Problemf(problem.ReasonCode,
+				"the change was applied, but the result cannot be read: %s", problem.Reason))
 		}
 		recorder.RecordSuccess(ctx, step, result, after)
 		results.Add(step, result)
@@ -128,7 +130,7 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 			return rollout.Result{Code: rollout.Conflict, Problem: versionCollisionProblem(step)}
 		case step.Ref.IsController() && !unchanged && !maybeOwnChange && !overlapped:
 			return rollout.Result{Code: rollout.Conflict,
-				Problem: rollout.Problemf("%s was changed after the rollout started", step.Ref)}
+				Problem: rollout.Problemf(reasoncode.ConcurrentChange, "%s was changed after the rollout started", step.Ref)}
 		case !a.Resumed:
 			t.FingerprintBefore = &current
 			detail.Objects[step.Ref.Key()] = t

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -19,7 +20,7 @@ import (
 // operation IDs and results (link.LedgerConfig.Retain).
 const agentResultRetention = 9 * time.Minute
 
-var errUnknownOutcome = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
+var errUnknownOutcome = reasoncode.OutcomeUnknown.Wrap(errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster"))
 
 // waitForOriginalAgent waits for the agent process that served a member when the member's wave started. It reports
 // whether that process is connected and its ledger (its record of recent operation IDs) still covers the wave.

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file selects the members of a new rollout, or loads an existing rollout from the journal.
@@ -80,7 +81,7 @@ func (c *coordinator) start(ctx context.Context) (executionResult, error) {
 		c.recordClaims(account.Name, c.memberDetail(account.Name))
 	}
 	m := c.newMachine(ctx, members)
-	if reason := c.Guard.StopReason(ctx, c.Spec.Name, nil, true); reason != "" {
+	if reason := c.Guard.StopReason(ctx, c.Spec.Name, nil, true); reason.ReasonCode != "" {
 		m.Stop(reason)
 	}
 	return c.runToEnd(ctx, m)
@@ -120,12 +121,12 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			idle++
 			continue
 		}
-		if !p.Disconnected || !c.Spec.SkipAbsent {
+		if p.Problem.ReasonCode != reasoncode.Disconnected || !c.Spec.SkipAbsent {
 			active++
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
 		if err := outOfScope[name]; err != nil {
-			account.Phase, account.Problem = rollout.Failed, rollout.Problemf("%s", err)
+			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.OutOfScope, "%s", err)
 		}
 		members = append(members, account)
 	}
@@ -135,7 +136,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 	for _, name := range slices.Sorted(maps.Keys(c.earlierStages.ExcludedMembers)) {
 		c.saver.excludedMembers = append(c.saver.excludedMembers, name)
 		members = append(members, rollout.Member{
-			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: c.earlierStages.ExcludedMembers[name]},
+			Name: name, Phase: rollout.Skipped, Problem: c.earlierStages.ExcludedMembers[name],
 		})
 	}
 	return members, notes, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file runs the state machine and dispatches its actions.
@@ -43,6 +44,7 @@ type actionDriver struct {
 	suspended      bool
 
 	progress            job.Progress
+	lastProgressCode    reasoncode.Code
 	lastProgressWave    int
 	lastSoakWave        int
 	lastProgressCheckAt time.Time
@@ -72,9 +74,9 @@ func (c *coordinator) runStateMachine(ctx context.Context, m *rollout.Machine) (
 			d.suspend()
 			return executionResult{}, ctx.Err()
 		case errors.Is(ctx.Err(), context.Canceled):
-			m.Stop("the command was canceled")
+			m.Stop(rollout.Problemf(reasoncode.Canceled, "the command was canceled"))
 		case hasDeadline && time.Until(deadline) < deadlineMargin:
-			m.Stop("the command timed out")
+			m.Stop(rollout.Problemf(reasoncode.Timeout, "the command timed out"))
 		}
 		m.SetMaxConcurrent(c.deployer.load.maxMembersPerRollout())
 		for _, action := range m.Next(time.Now()) {
@@ -233,8 +235,8 @@ func (d *actionDriver) reportProgress() {
 	if d.onProgress == nil {
 		return
 	}
-	if d.progress.LastLine == rollout.PausedReason && d.machine.Reason() == "" {
-		d.progress.LastLine = ""
+	if d.lastProgressCode == reasoncode.Paused && d.machine.ReasonCode() == "" {
+		d.progress.LastLine, d.lastProgressCode = "", ""
 		d.onProgress("group " + d.Spec.Name + ": resumed: Orca is polling the task again")
 	}
 	// Report the start of a wave and the start of its soak immediately.
@@ -249,7 +251,7 @@ func (d *actionDriver) reportProgress() {
 	if state.Outcome != rollout.Running {
 		return
 	}
-	if soaking && wave != d.lastSoakWave && state.Reason == rollout.PausedReason {
+	if soaking && wave != d.lastSoakWave && state.ReasonCode == reasoncode.Paused {
 		soak := state // A soak continues during a pause, and may end before the pause does.
 		soak.Reason = ""
 		d.onProgress("group " + d.Spec.Name + ": " + soak.Progress())
@@ -258,6 +260,6 @@ func (d *actionDriver) reportProgress() {
 		d.lastSoakWave = wave
 	}
 	if d.progress.Report(state.Progress()) {
-		d.lastProgressWave = state.StartedWaveCount
+		d.lastProgressWave, d.lastProgressCode = state.StartedWaveCount, state.ReasonCode
 	}
 }

@@ -42,7 +42,8 @@ func (c *coordinator) finish(ctx context.Context, state rollout.State) execution
 	c.Log.Log(ctx, level, "rollout ended", "group", c.Spec.Name, "rollout", c.id, "outcome", state.Outcome,
 		"change", c.verb+" "+c.target, "succeeded", state.CountMembers(rollout.Healthy, rollout.Applied),
 		"failed", state.CountMembers(rollout.Failed), "skipped", state.CountMembers(rollout.Skipped),
-		"notStarted", state.CountMembers(rollout.Pending), "reason", stored, "duration", time.Since(c.requestedAt))
+		"notStarted", state.CountMembers(rollout.Pending), "reasonCode", state.OutcomeCode(), "reason", stored,
+		"duration", time.Since(c.requestedAt))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := executionResult{state: state, outputs: c.outputs}

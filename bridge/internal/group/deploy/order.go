@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file orders rollouts that change the same object in the same member. No lock is needed. Each rollout first
@@ -108,7 +109,7 @@ func (s sequencer) stopOlderRollout(ctx context.Context, row store.Rollout) (act
 	if row.StopReason == "" {
 		// Request the stop, and report that the rollout may still change members. The heartbeat age in row was read
 		// before this request, so it does not prove that the rollout has stopped.
-		return true, s.Journal.StopRollout(ctx, row.ID, supersededReason(s.lease.Row))
+		return true, s.Journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(s.lease.Row))
 	}
 	return row.State != journal.StateInterrupted && row.HeartbeatAge < rollout.OwnerHeartbeatTimeout, nil
 }

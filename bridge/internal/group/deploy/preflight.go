@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -49,7 +50,7 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 	changes *memberDiff) rollout.Result {
 	p := pf.Plans[account]
 	if p.PlanningFailed() {
-		return pf.skipIfDisconnected(rollout.Result{Problem: p.Problem}, p.Disconnected)
+		return pf.skipIfDisconnected(rollout.Result{Problem: p.Problem})
 	}
 	detail.PlanDigest = p.Digest
 	for i, step := range p.Steps {
@@ -63,8 +64,7 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 			a = pf.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
 		}
 		if !a.OK() {
-			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)),
-				a.IsDisconnected())
+			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
 		}
 		pf.recordDeletions(step, a.Outcome.GetEffects())
 		var expected plan.Object
@@ -81,8 +81,8 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 }
 
 // skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
-func (pf *preflight) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
-	switch {
+func (pf *preflight) skipIfDisconnected(r rollout.Result) rollout.Result {
+	switch disconnected := r.ReasonCode == reasoncode.Disconnected; {
 	case disconnected && pf.Spec.SkipAbsent:
 		r.Code = rollout.Skip
 	case disconnected:
@@ -107,8 +107,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	// Keep the read out of the history, which has the dry run of the same object.
 	live, a := pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
 	if !a.OK() {
-		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)),
-			a.IsDisconnected()), false
+		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))), false
 	}
 	changes.setLive(step.Ref, live)
 	if hasVersionCollision(step, live) {
@@ -117,7 +116,7 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	fingerprint := a.Decoder.Fingerprint(live)
 	t, inherited, err := pf.inheritFromPreviousAttempt(account, step, fingerprint)
 	if err != nil {
-		return pf.stepFailure(account, step, rollout.Problemf("%s", err)), false
+		return pf.stepFailure(account, step, rollout.Problemf(reasoncode.OutcomeUnknown, "%s", err)), false
 	}
 	if detail.AppliedByEarlierAttempt = inherited; !inherited {
 		t = journal.TrackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
@@ -168,7 +167,8 @@ func hasVersionCollision(step plan.Step, live plan.Object) bool {
 }
 
 func versionCollisionProblem(step plan.Step) rollout.Problem {
-	return rollout.Problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
+	return rollout.Problemf(reasoncode.VersionConflict,
+		"version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
 }
 
 func (pf *preflight) dryRunStep(ctx context.Context, account string, step plan.Step) member.Result {

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -45,7 +46,7 @@ func (e *execution) publishDiff(state rollout.State) {
 	}
 	for _, m := range state.Members {
 		if !collector.HasAccount(m.Name) {
-			collector.AddNotCompared(m.Name, "no dry run was started")
+			collector.AddNotCompared(m.Name, reasoncode.NotStarted, "no dry run was started")
 		}
 	}
 	e.diff.report = collector.Report()
@@ -129,7 +130,7 @@ func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected plan.
 	}
 	live, a := m.client.GetObject(ctx, m.member, member.NewGet(o.ref))
 	if o.live, o.wasRead = live, a.OK(); !o.wasRead {
-		o.result = diff.Result{Action: diff.Unknown, Note: "cannot read the live resource"}
+		o.result = diff.Result{Action: diff.Unknown, ReasonCode: a.ReasonCode(), Note: "cannot read the live resource"}
 		if a.FailedWith("Forbidden") {
 			o.result.Note = "no permission to read the live resource"
 		}
@@ -144,7 +145,7 @@ func (o *objectDiff) addModification(op *linkv1.Operation) {
 	}
 	if o.expected = diff.Predict(o.expected, op); o.expected == nil {
 		if o.result.Action == "" || o.result.Action == diff.Unchanged {
-			o.result = diff.Result{Action: diff.Unknown, Note: diff.NoteNoResult}
+			o.result = diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.NoDryRunResult, Note: diff.NoteNoResult}
 		}
 		return
 	}
@@ -160,7 +161,7 @@ func (o *objectDiff) addModification(op *linkv1.Operation) {
 	case len(o.result.Changes) > 0:
 		o.result.Action = diff.Updated
 	case isPatch:
-		o.result.Action, o.result.Note = diff.Unknown, diff.NoteNoResult
+		o.result.Action, o.result.ReasonCode, o.result.Note = diff.Unknown, reasoncode.NoDryRunResult, diff.NoteNoResult
 	default:
 		o.result.Action = diff.Unchanged
 	}
@@ -181,11 +182,11 @@ func deletionResult(step plan.Step, effects []*linkv1.Effect) diff.Result {
 func (m *memberDiff) addTo(c *diff.Collector, result rollout.Result, detail *journal.MemberDetail) {
 	switch {
 	case result.Code == rollout.Skip:
-		c.AddNotCompared(m.member, diff.NoteDisconnected)
+		c.AddNotCompared(m.member, result.ReasonCode, diff.NoteDisconnected)
 	case result.Code != rollout.Success:
-		c.AddNotCompared(m.member, "the dry run failed")
+		c.AddNotCompared(m.member, reasoncode.PreflightFailed, "the dry run failed")
 	case detail.AppliedByEarlierAttempt:
-		c.AddNotCompared(m.member, "an earlier attempt already applied the change")
+		c.AddNotCompared(m.member, reasoncode.Skipped, "an earlier attempt already applied the change")
 	default:
 		for _, o := range m.objects {
 			c.Add(m.member, o.ref, o.result)

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/annotations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -120,10 +121,13 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 	parsed := map[string]*plan.Plan{}
 	for _, p := range m.GetPlans() {
 		if p.GetError() != "" {
+			code := reasoncode.PlanningFailed
+			if p.GetDisconnected() {
+				code = reasoncode.Disconnected
+			}
 			// The error needs no redaction. Planning only reads, so its errors do not quote manifests.
 			r.Plans[p.GetMember()] = planset.MemberPlan{
-				Problem:      rollout.Problemf("%s", truncate.Text(p.GetError(), member.MaxReasonLength)),
-				Disconnected: p.GetDisconnected(),
+				Problem: rollout.Problemf(code, "%s", truncate.Text(p.GetError(), member.MaxReasonLength)),
 			}
 			continue
 		}

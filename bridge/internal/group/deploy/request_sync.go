@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // SyncRequest describes a rollout whose plans come from the desired state.
@@ -24,6 +25,7 @@ type SyncRequest struct {
 type SyncOutcome struct {
 	Members      []rollout.Member
 	ErrorMessage string
+	OutcomeCode  reasoncode.Code
 	// FailedObjectByMember maps each failed member to the key of the object whose step failed.
 	FailedObjectByMember map[string]string
 }
@@ -38,6 +40,6 @@ func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, err
 		return SyncOutcome{Members: c.preflight.dryRunAll(ctx), FailedObjectByMember: c.failedObjectByMember}, nil
 	}
 	res, err := c.start(ctx)
-	return SyncOutcome{Members: res.state.Members, ErrorMessage: res.errorMessage,
+	return SyncOutcome{Members: res.state.Members, ErrorMessage: res.errorMessage, OutcomeCode: res.state.OutcomeCode(),
 		FailedObjectByMember: c.failedObjectByMember}, err
 }

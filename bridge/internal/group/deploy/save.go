@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -16,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file runs the Save action. The action writes the rollout's state to the journal, and then checks whether the
@@ -53,13 +53,14 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	if err := s.writeJournal(ctx, a); err != nil || a.State.Outcome != rollout.Running {
 		return signals, err
 	}
-	var superseded string
+	superseded, supersededCode := "", reasoncode.Superseded
 	if !s.olderRolloutsStopped && !a.State.Stopping {
 		order := sequencer{s.execution}
 		if superseded, signals.BlockingRolloutID, err = order.checkConcurrentRollouts(ctx, a.State); err != nil {
 			return signals, err
 		}
 		if superseded == "" {
+			supersededCode = reasoncode.EarlierStageRolledBack
 			if superseded, err = order.checkEarlierStages(ctx); err != nil {
 				return signals, err
 			}
@@ -72,12 +73,16 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	stored, err := s.Journal.RolloutSignals(ctx, s.id)
 	releaseSlot() // The circuit breaker's query can be slow, and must not delay the writes of other rollouts.
 	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll-elapsed
-	signals.StopReason = cmp.Or(stored.StopReason, superseded)
-	// Check for a freeze or an open circuit breaker only while some members still have to be changed or to soak.
-	if signals.StopReason == "" && a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0 {
-		signals.StopReason = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members,
-			a.State.CountMembers(rollout.Applying) > 0)
+	stop := journal.StopRequest(stored.StopCode, stored.StopReason)
+	switch {
+	case stop.ReasonCode != "":
+	case superseded != "":
+		stop = rollout.Problem{ReasonCode: supersededCode, Reason: superseded}
+	case a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0:
+		// A freeze or an open circuit breaker matters only while some members still have to be changed or to soak.
+		stop = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, a.State.CountMembers(rollout.Applying) > 0)
 	}
+	signals.StopCode, signals.StopReason = stop.ReasonCode, stop.Reason
 	return signals, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file turns the waves of a group into the waves of one rollout.
@@ -53,7 +54,7 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	cfg.PlanWaves = planner.planWaves
 	m := rollout.New(time.Now(), cfg, members)
 	if err != nil && !planner.isUndo {
-		m.Stop(err.Error())
+		m.Stop(rollout.ProblemOf(err))
 	}
 	return m
 }
@@ -74,7 +75,7 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		if len(wave.Members) == 0 && isCanary {
 			warning, err := p.checkEmptyCanary(wave.Index, members)
 			if err != nil {
-				return rollout.WavePlan{}, err
+				return rollout.WavePlan{}, reasoncode.NoMemberAvailable.Wrap(err)
 			}
 			result.Warnings = append(result.Warnings, warning)
 		}
@@ -95,10 +96,11 @@ func (p wavePlanner) planWaves(members []rollout.Member) (result rollout.WavePla
 		result.Waves = append(result.Waves, rollout.PlannedWave{WaveSettings: settings, Members: wave.Members})
 	}
 	if totalSoak > 0 && p.timeout != 0 && totalSoak >= p.timeout-deadlineMargin {
-		return rollout.WavePlan{}, fmt.Errorf("the soak times add up to %s, but the command times out after %s; "+
-			`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+
-			"plugin of version 0.2.0 or earlier",
-			totalSoak, p.timeout.Round(time.Second))
+		return rollout.WavePlan{}, reasoncode.SoakTooLong.Wrap(fmt.Errorf(
+			"the soak times add up to %s, but the command times out after %s; "+
+				`use a longer --timeout with "fairlead kubectl", set a shorter soak in the group's waves, or upgrade a `+
+				"plugin of version 0.2.0 or earlier",
+			totalSoak, p.timeout.Round(time.Second)))
 	}
 	return result, nil
 }

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -25,8 +26,8 @@ func (r *Report) ToProto() *adminv1.Diff {
 
 func variantToProto(v Variant) *adminv1.Diff_Variant {
 	return &adminv1.Diff_Variant{
-		Action: string(v.Action), Note: v.Note, AccountCount: uint32(v.AccountCount), Accounts: v.Accounts,
-		Also: v.Also, OmittedChanges: uint32(v.OmittedChanges),
+		Action: string(v.Action), ReasonCode: string(v.ReasonCode), Note: v.Note, AccountCount: uint32(v.AccountCount),
+		Accounts: v.Accounts, Also: v.Also, OmittedChanges: uint32(v.OmittedChanges),
 		Changes: convertAll(v.Changes, func(c Change) *adminv1.Diff_Change {
 			return &adminv1.Diff_Change{
 				Path: c.Path, Field: c.Field, Type: string(c.Type), Before: c.Before, After: c.After, Hidden: c.Hidden,
@@ -60,8 +61,8 @@ func variantFromProto(m *adminv1.Diff_Variant) Variant {
 		}
 	})
 	return Variant{
-		Result: Result{Action: Action(m.GetAction()), Note: m.GetNote(), Changes: changes,
-			OmittedChanges: int(m.GetOmittedChanges())},
+		Result: Result{Action: Action(m.GetAction()), ReasonCode: reasoncode.Parse(m.GetReasonCode()),
+			Note: m.GetNote(), Changes: changes, OmittedChanges: int(m.GetOmittedChanges())},
 		AccountCount: int(m.GetAccountCount()), Accounts: m.GetAccounts(), Also: m.GetAlso(),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
@@ -60,7 +61,7 @@ func (s variantSet) add(r Result, accounts ...string) (addedBytes int) {
 }
 
 func (r Result) signature() string {
-	parts := []string{string(r.Action), r.Note, strconv.Itoa(r.OmittedChanges)}
+	parts := []string{string(r.Action), string(r.ReasonCode), r.Note, strconv.Itoa(r.OmittedChanges)}
 	for _, c := range r.Changes {
 		parts = append(parts, c.Path, string(c.Type), c.Before, c.After, c.Manager)
 	}
@@ -90,10 +91,11 @@ func (c *Collector) Add(account string, ref plan.Ref, r Result) {
 }
 
 // AddNotCompared records an account that has no results.
-func (c *Collector) AddNotCompared(account, reason string) {
+func (c *Collector) AddNotCompared(account string, code reasoncode.Code, reason string) {
 	c.addAccount(account)
 	c.incomplete = true
-	c.notCompared.add(Result{Action: Unknown, Note: Sanitize(truncate.Text(reason, maxNoteLength))}, account)
+	c.notCompared.add(Result{Action: Unknown, ReasonCode: code, Note: Sanitize(truncate.Text(reason, maxNoteLength))},
+		account)
 }
 
 // HasAccount reports whether anything was recorded for an account.

@@ -1,6 +1,9 @@
 package diff
 
-import "github.com/fairlead/fairlead/bridge/internal/group/plan"
+import (
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // These notes explain results that do not come from a dry run.
 const (
@@ -30,7 +33,8 @@ func ManifestResult(step plan.Step, live, expected plan.Object, audience Audienc
 		r.Action = Recreated
 	case len(r.Changes) > 0:
 	case expected == nil:
-		r.Action, r.Note = Unknown, NoteNoResult+"; the live resource has every field of the manifest"
+		r.Action, r.ReasonCode = Unknown, reasoncode.NoDryRunResult
+		r.Note = NoteNoResult + "; the live resource has every field of the manifest"
 	default:
 		r.Action = Unchanged
 	}

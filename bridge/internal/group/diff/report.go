@@ -1,6 +1,9 @@
 package diff
 
-import "github.com/fairlead/fairlead/bridge/internal/group/plan"
+import (
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // Report is the diff of many clusters. It is stored in the journal as JSON.
 type Report struct {
@@ -39,6 +42,8 @@ type Variant struct {
 // Result is the result for one resource in one cluster.
 type Result struct {
 	Action Action `json:"action"`
+	// ReasonCode is set only for an unknown result.
+	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
 	// Note explains an unknown result, or a result that does not come from a dry run.
 	Note           string   `json:"note,omitempty"`
 	Changes        []Change `json:"changes,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // QueryTimeout limits one query of the journal, or a short sequence of queries.
@@ -34,7 +35,7 @@ type Store interface {
 	SaveRollout(ctx context.Context, c store.Rollout) (owned bool, err error)
 	HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error)
 	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (owned bool, err error)
-	StopRollout(ctx context.Context, id, reason string) error
+	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
 
@@ -102,12 +103,13 @@ func (j *Journal) DecodeRecord(ctx context.Context, row store.Rollout) (*Record,
 	if err != nil {
 		return nil, fmt.Errorf("cannot read rollout %s of group %s: %w", row.ID, row.Group, err)
 	}
+	r.completeReasonCodes()
 	return r, nil
 }
 
 // SaveRecord stores a modified state of a rollout that no execution runs.
 func (j *Journal) SaveRecord(ctx context.Context, r *Record) error {
-	r.Summary.State = &r.State
+	r.Summary.State, r.Summary.OutcomeCode = &r.State, r.State.OutcomeCode()
 	r.Summary.Error, r.Summary.Warnings = ResultMessages(r.Row.Group, r.State, false)
 	content, err := json.Marshal(r.Summary)
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // convertLegacyRecord fills in the state of a rollout that release 0.2.0 stored as a list of waves and one result row
@@ -45,4 +47,23 @@ func (j *Journal) convertLegacyRecord(ctx context.Context, r *Record) error {
 		}
 	}
 	return nil
+}
+
+// StopRequest returns a stored stop request, or the zero Problem if there is none.
+func StopRequest(code reasoncode.Code, reason string) rollout.Problem {
+	if reason == "" {
+		return rollout.Problem{}
+	}
+	return rollout.Problem{ReasonCode: legacy.RolloutCode(code, reason), Reason: reason}
+}
+
+// completeReasonCodes adds the codes that decisions need to a running rollout of an older bridge.
+func (r *Record) completeReasonCodes() {
+	if !r.IsUnfinished() {
+		return
+	}
+	r.State.ReasonCode = legacy.RolloutCode(r.State.ReasonCode, r.State.Reason)
+	for i, m := range r.State.Members {
+		r.State.Members[i].ReasonCode = legacy.MemberCode(m.ReasonCode, m.Reason)
+	}
 }

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // PipelineState summarizes the earlier rollouts of one pipeline execution in a group. Later stages use it to exclude
@@ -21,7 +21,7 @@ import (
 type PipelineState struct {
 	// ExcludedMembers maps each member that failed or was skipped to the reason. FailedMemberCount is the number of
 	// these members that failed.
-	ExcludedMembers   map[string]string
+	ExcludedMembers   map[string]rollout.Problem
 	FailedMemberCount int
 	// NotYetHealthy is the set of members that were changed but have not passed a health check.
 	NotYetHealthy map[string]bool
@@ -46,7 +46,7 @@ func (j *Journal) LoadPipelineState(ctx context.Context, group, except string) (
 	if err != nil {
 		return s, err
 	}
-	s.ExcludedMembers, s.NotYetHealthy = map[string]string{}, map[string]bool{}
+	s.ExcludedMembers, s.NotYetHealthy = map[string]rollout.Problem{}, map[string]bool{}
 	// Count only one rollout for each Orca task, because further rollouts of the same task come from a restarted stage.
 	// Older plugins are an exception: they send each command as a separate rollout, so all of their rollouts count.
 	restarted := map[string]bool{store.TruncateExecutionHeader(execution): except != ""}
@@ -68,8 +68,12 @@ func (j *Journal) LoadPipelineState(ctx context.Context, group, except string) (
 				if _, alreadyExcluded := s.ExcludedMembers[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
 					s.FailedMemberCount++
 				}
-				// The query of store.RolloutsWithoutFailures searches for this wording.
-				s.ExcludedMembers[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
+				code := reasoncode.SkippedEarlier
+				if m.Phase == rollout.Failed {
+					code = reasoncode.FailedEarlier
+				}
+				s.ExcludedMembers[m.Name] = rollout.Problemf(code,
+					"%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,
 					row.Target, m.Reason)
 			case m.Changed && m.Phase != rollout.Healthy:
 				s.NotYetHealthy[m.Name] = true
@@ -80,7 +84,7 @@ func (j *Journal) LoadPipelineState(ctx context.Context, group, except string) (
 }
 
 // WithoutExcluded returns the names that are not keys of excluded.
-func WithoutExcluded(names []string, excluded map[string]string) []string {
+func WithoutExcluded(names []string, excluded map[string]rollout.Problem) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, found := excluded[name]
 		return found

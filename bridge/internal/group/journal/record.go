@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file defines how a rollout is stored in the journal.
@@ -26,6 +27,8 @@ type Summary struct {
 	Error           string              `json:"said,omitempty"`
 
 	State *rollout.State `json:"rollout,omitempty"`
+	// OutcomeCode is State.OutcomeCode. It is empty in a row that an older bridge wrote.
+	OutcomeCode reasoncode.Code `json:"outcomeCode,omitempty"`
 	// ExcludedMembers are the members that were skipped because of an earlier stage of the pipeline.
 	ExcludedMembers []string `json:"excluded,omitempty"`
 	// Application and AutoRollback repeat fields of Detail, so that a list of rollouts needs no decryption.
@@ -169,7 +172,7 @@ func (r *Record) IsUnfinished() bool {
 
 // NewSummary returns the summary to store in the journal for a rollout's state.
 func NewSummary(group string, state rollout.State, excluded []string) Summary {
-	s := Summary{State: &state, ExcludedMembers: excluded}
+	s := Summary{State: &state, OutcomeCode: state.OutcomeCode(), ExcludedMembers: excluded}
 	for wave := range state.WaveCount() {
 		s.Waves = append(s.Waves, state.MemberNamesInWave(wave+1))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
@@ -36,7 +37,8 @@ const (
 )
 
 // ErrBusy means that an operation got no capacity.
-var ErrBusy = errors.New("the operation was not started because the bridge is busy with other groups")
+var ErrBusy = reasoncode.Throttled.Wrap(
+	errors.New("the operation was not started because the bridge is busy with other groups"))
 
 // PoolOptions configures a Pool.
 type PoolOptions struct {

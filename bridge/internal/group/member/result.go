@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,13 +14,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/operations"
 	"github.com/fairlead/fairlead/bridge/internal/operations/kubectl"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 	"github.com/fairlead/fairlead/internal/truncate"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 var (
-	ErrOutputTooLong = errors.New("the cluster's response is too large")
+	ErrOutputTooLong = reasoncode.TooLarge.Wrap(errors.New("the cluster's response is too large"))
 	ErrNotAnObject   = errors.New("the cluster's response is not a JSON object")
 )
 
@@ -77,12 +79,33 @@ func (a *Result) ErrorMessage(op *linkv1.Operation) string {
 // ToProblem converts the failure to a rollout.Problem. If secret is true, the stored reason omits the cluster's
 // message, which may quote a Secret.
 func (a *Result) ToProblem(op *linkv1.Operation, secret bool) rollout.Problem {
-	p := rollout.Problem{Detail: a.ErrorMessage(op)}
+	p := rollout.Problem{ReasonCode: a.ReasonCode(), Detail: a.ErrorMessage(op)}
 	p.Reason = truncate.Text(p.Detail, MaxReasonLength)
 	if failures := a.Outcome.GetFailures(); secret && a.Err == nil && len(failures) > 0 {
 		p.Reason = redact.FailureMessage(failures[0])
 	}
 	return p
+}
+
+// ReasonCode returns the code of the failure.
+func (a *Result) ReasonCode() reasoncode.Code {
+	switch failures := a.Outcome.GetFailures(); {
+	case errors.As(a.Err, new(*operations.FrozenError)):
+		return reasoncode.Frozen
+	case a.IsDisconnected():
+		return reasoncode.Disconnected
+	case a.Err != nil:
+		return cmp.Or(reasoncode.FromError(a.Err), reasoncode.RequestFailed)
+	case a.Outcome.GetState() != linkv1.Outcome_STATE_DONE || len(failures) == 0:
+		return reasoncode.OutcomeUnknown
+	case failures[0].GetCause() == linkv1.Failure_CAUSE_UNREACHABLE:
+		return reasoncode.Unreachable
+	case a.IsNotFound():
+		return reasoncode.ResourceNotFound
+	default: // The reasons of the API server, such as "Forbidden" and "Invalid", are codes already.
+		return reasoncode.Parse(cmp.Or(failures[0].GetReasonCode(), failures[0].GetReason(),
+			string(reasoncode.RequestFailed)))
+	}
 }
 
 // IsDisconnected reports whether no agent picked up the operation.

@@ -28,8 +28,7 @@ type Set struct {
 type MemberPlan struct {
 	*plan.Plan
 
-	Problem      rollout.Problem
-	Disconnected bool
+	Problem rollout.Problem
 }
 
 // New returns a set without plans.

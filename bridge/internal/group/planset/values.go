@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file substitutes the values of each member in the plans of a request.
@@ -85,5 +86,5 @@ func (s *Set) Substitute(ctx context.Context, directory *registry.Directory, exi
 
 // foldableProblem returns a problem that shares one line with the equal problems of other members.
 func foldableProblem(err error) rollout.Problem {
-	return rollout.Problem{Reason: err.Error(), Summary: err.Error()}
+	return rollout.Problem{ReasonCode: reasoncode.SubstitutionFailed, Reason: err.Error(), Summary: err.Error()}
 }

@@ -6,13 +6,15 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/accountname"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
 // groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
-func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem rollout.Problem) {
 	members := MembersOf(r, all)
 	nameTaken := slices.ContainsFunc(all, func(a call.Account) bool {
 		return accountname.Conflict(a.Declaration.GetName(), r.Name)
@@ -21,13 +23,16 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 	allowed, emptyScope := commonScope(members)
 	switch {
 	case nameTaken:
-		return account, "an account has the same name; rename the group (accounts.groups)"
+		return account, rollout.Problem{ReasonCode: reasoncode.NameConflict,
+			Reason: "an account has the same name; rename the group (accounts.groups)"}
 	case len(members) == 0:
-		return account, "no account matches " + r.DescribeSelector()
+		return account, rollout.Problem{ReasonCode: reasoncode.NoMembers,
+			Reason: "no account matches " + r.DescribeSelector()}
 	case !usable:
-		return account, "no role has permission to use all member accounts; give the accounts a common role"
+		return account, rollout.Problem{ReasonCode: reasoncode.NoCommonRole,
+			Reason: "no role has permission to use all member accounts; give the accounts a common role"}
 	case emptyScope != "":
-		return account, emptyScope
+		return account, rollout.Problem{ReasonCode: reasoncode.NoCommonScope, Reason: emptyScope}
 	}
 	return call.Account{
 		Declaration: &linkv1.Account{
@@ -44,7 +49,7 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 		},
 		ClusterInfo: mergeClusterInfo(members, allowed),
 		IsGroup:     true,
-	}, ""
+	}, rollout.Problem{}
 }
 
 // commonSetting returns the value of a setting if all members agree on it. Otherwise it returns "", which selects

@@ -28,8 +28,8 @@ func TestGroupAccount_InheritsUnanimousSettings(t *testing.T) {
 		account, problem := groupAccount(&groupspec.Spec{Name: "shops", Accounts: []string{"*"}}, members)
 		d := account.Declaration
 		got := settings{d.GetEnvironment(), d.GetAccountType(), d.GetNamingStrategy()}
-		if got != c.want || problem != "" {
-			t.Errorf("%s: got %+v and problem %q, want %+v", name, got, problem, c.want)
+		if got != c.want || problem.ReasonCode != "" {
+			t.Errorf("%s: got %+v and problem %q, want %+v", name, got, problem.Reason, c.want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (in Inspector) PreviewDefinition(canView Visibility, spec *groupspec.Spec) 
 		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
 	}
 	p := DefinitionPreview{State: State{Name: spec.Name}}
-	_, p.HiddenReason = in.Directory.visibleAccount(spec, all)
+	_, p.HiddenProblem = in.Directory.visibleAccount(spec, all)
 	p.setWaves(spec, MembersOf(spec, all), true)
 	current := in.Directory.FindSpec(spec.Name)
 	for i := range all {

@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/substitution"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Directory knows the groups and their current members. As a call.Accounts, it lists each group as an account.
@@ -47,7 +49,7 @@ func (d *Directory) GroupAccounts() []call.Account {
 
 func (d *Directory) groupAccounts(all []call.Account) (groups []call.Account) {
 	for _, r := range d.Specs() {
-		if account, problem := d.visibleAccount(&r, all); problem == "" {
+		if account, problem := d.visibleAccount(&r, all); problem.ReasonCode == "" {
 			groups = append(groups, account)
 		}
 	}
@@ -66,7 +68,7 @@ func AccountNames(members []call.Account) (names []string) {
 func (d *Directory) Find(ctx context.Context, name string) (call.Account, bool) {
 	if r := d.FindSpec(name); r != nil {
 		all, _ := d.Accounts.List()
-		if account, problem := d.visibleAccount(r, all); problem == "" {
+		if account, problem := d.visibleAccount(r, all); problem.ReasonCode == "" {
 			return account, true
 		}
 	}
@@ -120,9 +122,11 @@ func IsMember(r *groupspec.Spec, a *call.Account) bool {
 }
 
 // visibleAccount is like groupAccount, but also hides a group whose name belongs to a built-in account.
-func (d *Directory) visibleAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
+func (d *Directory) visibleAccount(r *groupspec.Spec,
+	all []call.Account) (account call.Account, problem rollout.Problem) {
 	if d.IsBuiltInName != nil && d.IsBuiltInName(r.Name) {
-		return account, "a built-in account has the same name; rename the group"
+		return account, rollout.Problem{ReasonCode: reasoncode.NameConflict,
+			Reason: "a built-in account has the same name; rename the group"}
 	}
 	return groupAccount(r, all)
 }
@@ -138,7 +142,7 @@ func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, e
 		// Fail instead of returning a partial member list, which would be mistaken for the whole group.
 		return nil, nil, call.NotStarted(fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name))
 	}
-	if _, problem := d.visibleAccount(r, all); problem != "" {
+	if _, problem := d.visibleAccount(r, all); problem.ReasonCode != "" {
 		return nil, nil, nil
 	}
 	return r, AccountNames(MembersOf(r, all)), nil

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Guard decides whether a group may change its members now.
@@ -15,23 +16,26 @@ type Guard struct {
 	DescribeFreeze func(name string) string
 }
 
-// StopReason returns why a group must not start changes now, or "" if it may. The group may be deleted or frozen, or
-// one of the members may be frozen. If checkBreaker is true, an open circuit breaker is also a reason. Callers set
-// checkBreaker only when a wave starts.
-func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.Member, checkBreaker bool) string {
+// StopReason returns why a group must not start changes now, or the zero Problem if it may. The group may be deleted or
+// frozen, or one of the members may be frozen. If checkBreaker is true, an open circuit breaker is also a reason.
+// Callers set checkBreaker only when a wave starts.
+func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.Member,
+	checkBreaker bool) rollout.Problem {
 	if g.Directory.FindSpec(group) == nil {
-		return "the group was deleted"
+		return rollout.Problemf(reasoncode.GroupNotFound, "the group was deleted")
 	}
 	if freeze := g.DescribeFreeze(group); freeze != "" {
-		return "the group is " + freeze
+		return rollout.Problemf(reasoncode.Frozen, "the group is %s", freeze)
 	}
 	for _, m := range members {
 		if freeze := g.DescribeFreeze(m.Name); freeze != "" && m.Wave > 0 {
-			return "account " + m.Name + " is " + freeze
+			return rollout.Problemf(reasoncode.Frozen, "account %s is %s", m.Name, freeze)
 		}
 	}
 	if checkBreaker {
-		return g.Breaker.refreshOpenReason(ctx)
+		if reason := g.Breaker.refreshOpenReason(ctx); reason != "" {
+			return rollout.Problemf(reasoncode.CircuitBreakerOpen, "%s", reason)
+		}
 	}
-	return ""
+	return rollout.Problem{}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Inspector describes groups for the admin API.
@@ -21,9 +22,9 @@ type State struct {
 	WaveSettings []groupspec.Wave
 	// WaveProblem is why rollouts are rejected: the selectors of the waves or overrides do not fit the current members,
 	// or the members have no common role.
-	WaveProblem string
-	// HiddenReason is why the group is hidden from Clouddriver. It is empty if the group is visible.
-	HiddenReason string
+	WaveProblem rollout.Problem
+	// HiddenProblem is why the group is hidden from Clouddriver. It is empty if the group is visible.
+	HiddenProblem rollout.Problem
 }
 
 // maxListedOverrides limits the unmatched overrides that one error names.
@@ -39,9 +40,10 @@ func (in Inspector) States() (states []State) {
 	for _, r := range specs {
 		_, problem := in.Directory.visibleAccount(&r, all)
 		if !complete {
-			problem = "" // Report no problem yet, because accounts that are still loading may be members.
+			// Report no problem yet, because accounts that are still loading may be members.
+			problem = rollout.Problem{}
 		}
-		state := State{Name: r.Name, HiddenReason: problem}
+		state := State{Name: r.Name, HiddenProblem: problem}
 		state.setWaves(&r, MembersOf(&r, all), complete)
 		states = append(states, state)
 	}
@@ -51,8 +53,8 @@ func (in Inspector) States() (states []State) {
 // Problems returns a message for each group that is hidden from Clouddriver.
 func (in Inspector) Problems() (problems []string) {
 	for _, s := range in.States() {
-		if s.HiddenReason != "" {
-			problems = append(problems, fmt.Sprintf("group %q: %s", s.Name, s.HiddenReason))
+		if s.HiddenProblem.Reason != "" {
+			problems = append(problems, fmt.Sprintf("group %q: %s", s.Name, s.HiddenProblem.Reason))
 		}
 	}
 	return problems
@@ -69,7 +71,7 @@ func AssignWaves(spec *groupspec.Spec, members []call.Account) (groupspec.WaveAs
 	if unmatched := spec.UnmatchedOverrides(labelsByMember); err == nil && len(unmatched) > 0 {
 		err = errors.New(strings.Join(rollout.LimitReasons(unmatched, maxListedOverrides), "; "))
 	}
-	return assignment, err
+	return assignment, reasoncode.UnmatchedSelector.Wrap(err)
 }
 
 // setWaves sets the waves that a rollout to all members would have, or the problem that would reject the rollout.
@@ -78,7 +80,7 @@ func (s *State) setWaves(spec *groupspec.Spec, members []call.Account, accountsL
 	switch {
 	case !accountsLoaded || len(members) == 0:
 	case err != nil:
-		s.WaveProblem = err.Error()
+		s.WaveProblem = rollout.ProblemOf(err)
 	default:
 		s.WaveProblem = permissionProblem(members)
 	}

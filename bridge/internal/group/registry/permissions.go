@@ -1,21 +1,23 @@
 package registry
 
 import (
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/permission"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// permissionProblem returns why no role can run a stage on a visible group with these members, or "".
-func permissionProblem(members []call.Account) string {
+// permissionProblem returns why no role can run a stage on a visible group with these members, if that is so.
+func permissionProblem(members []call.Account) rollout.Problem {
 	permissions, _ := commonPermissions(members)
 	for _, name := range []string{permission.Write, permission.Read} {
 		if len(permissions) > 0 && permissions[name] == nil {
-			return "no role has " + name + " permission on every member, so Spinnaker denies stages to all users " +
-				"except its administrators; give the members a common " + name + " role"
+			return rollout.Problemf(reasoncode.NoCommonRole, "no role has %s permission on every member, so Spinnaker "+
+				"denies stages to all users except its administrators; give the members a common %[1]s role", name)
 		}
 	}
-	return ""
+	return rollout.Problem{}
 }
 
 // commonPermissions returns the intersection of the members' permissions. A role has a permission on the group only if

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -187,7 +188,7 @@ func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.R
 
 func (d *deletion) record(o rollback.Dependent) {
 	result := rollback.ObjectResult{Ref: o.Ref, State: rollback.Removed, IsDependent: true,
-		Reason: "it belongs to " + d.change.Ref.String()}
+		ReasonCode: reasoncode.Dependent, Reason: "it belongs to " + d.change.Ref.String()}
 	if o.Objection != "" {
 		result.State, result.Reason = rollback.Kept, result.Reason+" and "+o.Objection
 	}
@@ -210,4 +211,11 @@ func (d *deletion) resume(ctx context.Context, interrupted bool) member.Result {
 			kept.Reason)}
 	}
 	return r.writeIfAllowed(ctx, d.change, d.deleteDependents)
+}
+
+// addNote gives the note to a decision that has no reason.
+func (d *deletion) addNote(decision *rollback.Decision) {
+	if decision.Reason == "" && d.note != "" {
+		decision.ReasonCode, decision.Reason = reasoncode.Forbidden, d.note
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file reads the other objects on which a decision about an object depends.
@@ -51,8 +52,9 @@ func (r *memberRestorer) checkOwners(ctx context.Context,
 		live, result := r.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), r.result.Name,
 			owner.Ref)
 		if !result.OK() || !owner.IsAlive(live) {
-			return rollback.Decision{State: rollback.Failed, Reason: "its previous owner, " + owner.Ref.String() +
-				", was deleted, so Kubernetes could delete the restored resource"}, result
+			return rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.NotRestorable,
+				Reason: "its previous owner, " + owner.Ref.String() +
+					", was deleted, so Kubernetes could delete the restored resource"}, result
 		}
 	}
 	return rollback.Decision{}, member.Success(r.result.Name)

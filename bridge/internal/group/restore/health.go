@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file waits until the restored workloads of one member are healthy.
@@ -84,7 +85,7 @@ func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chan
 			continue
 		}
 		o := rollback.ObjectResult{Ref: pod.Ref, State: rollback.Removed,
-			Reason: "it was not ready and blocked its StatefulSet"}
+			ReasonCode: reasoncode.BlockingPod, Reason: "it was not ready and blocked its StatefulSet"}
 		if objection := cmp.Or(pod.Objection, r.checkAgent(ctx).Reason); objection != "" {
 			o.State, o.Reason = rollback.Kept, "it blocks its StatefulSet, but "+objection
 		} else if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
@@ -108,7 +109,7 @@ func (r *memberRestorer) predictBlockingPods(ctx context.Context, changes []roll
 				result = r.deleteBlockingPods(ctx, c, set)
 			}
 			if !result.OK() {
-				r.fail(ctx, "cannot list the pods of "+c.Ref.String()+": "+result.ToProblem(nil, false).Reason)
+				r.fail(ctx, result.ToProblem(nil, false).WithPrefix("cannot list the pods of "+c.Ref.String()+": "))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file loads the previous states that a rollback restores.
@@ -38,7 +39,7 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 		defer r.mu.Unlock()
 		if err = cmp.Or(err, loadErr); cmp.Or(unavailable, reason) != "" {
 			m.State, m.Reason = rollback.MemberNotRestored, cmp.Or(unavailable, reason)
-			m.LacksPreviousState = true
+			m.LacksPreviousState, m.ReasonCode = true, reasoncode.PreviousStateMissing
 			missing = append(missing, rollout.Member{Name: m.Name,
 				Problem: rollout.Problem{Reason: m.Reason, Summary: m.Reason}})
 		}

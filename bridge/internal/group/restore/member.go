@@ -12,7 +12,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -40,9 +42,9 @@ func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
 }
 
 // fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
-func (r *memberRestorer) fail(ctx context.Context, reason string) {
+func (r *memberRestorer) fail(ctx context.Context, p rollout.Problem) {
 	if ctx.Err() == nil {
-		r.result.State, r.result.Reason = rollback.MemberNotRestored, reason
+		r.result.State, r.result.ReasonCode, r.result.Reason = rollback.MemberNotRestored, p.ReasonCode, p.Reason
 	}
 }
 
@@ -59,7 +61,7 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 			continue
 		}
 		if err != nil || reason != "" {
-			r.fail(ctx, cmp.Or(reason, fmt.Sprint(err)))
+			r.fail(ctx, rollout.Problemf(reasoncode.PreviousStateMissing, "%s", cmp.Or(reason, fmt.Sprint(err))))
 		}
 		return changes
 	}
@@ -86,7 +88,7 @@ func (r *memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, chan
 	}
 	for _, c := range changes {
 		if !c.RunsPods() || c.Intent.IsTrafficPatch || r.stateOf(c.Ref) != rollback.Unchanged ||
-			r.accessProblem(ctx, c) != "" {
+			r.accessProblem(ctx, c).ReasonCode != "" {
 			continue
 		}
 		switch d, live, result := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
@@ -122,7 +124,7 @@ func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time
 	case slices.ContainsFunc(r.result.Objects, func(o rollback.ObjectResult) bool { return o.IsProblem() }):
 		r.result.State = rollback.MemberNotRestored
 	case unhealthy != "":
-		r.result.State, r.result.Reason = rollback.MemberUnhealthy, unhealthy
+		r.result.State, r.result.ReasonCode, r.result.Reason = rollback.MemberUnhealthy, reasoncode.Unhealthy, unhealthy
 	default:
 		r.result.State = rollback.MemberRestored
 	}
@@ -144,7 +146,7 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	if r.stateOf(c.Ref) != rollback.Unchanged {
 		return
 	}
-	if reason := r.accessProblem(ctx, c); reason != "" {
+	if reason := r.accessProblem(ctx, c); reason.ReasonCode != "" {
 		r.fail(ctx, reason)
 		return
 	}
@@ -172,15 +174,16 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 	result member.Result) {
 	switch {
 	case result.IsDisconnected():
-		r.fail(ctx, "the agent is not connected")
+		r.fail(ctx, rollout.Problemf(reasoncode.Disconnected, "the agent is not connected"))
 	case !result.OK() && ctx.Err() != nil:
 	case !result.OK():
 		reason := result.ToProblem(nil, c.MayTouchSecret()).Reason
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: rollback.Failed,
-			Reason: reason})
+			ReasonCode: result.ReasonCode(), Reason: reason})
 	case d.State != rollback.Unchanged:
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
-			Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified, NeedsDeploy: d.NeedsDeploy})
+			ReasonCode: d.ReasonCode, Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified,
+			NeedsDeploy: d.NeedsDeploy})
 	}
 }
 
@@ -199,25 +202,25 @@ func (r *memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d
 	return ""
 }
 
-// accessProblem returns why the rollback must not change an object in the member, or "". The circuit breaker is not a
-// reason, because a rollback repairs the failures that open it.
-func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) string {
+// accessProblem returns why the rollback must not change an object in the member, if it must not. The circuit breaker
+// is not a reason, because a rollback repairs the failures that open it.
+func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) rollout.Problem {
 	name, spec := r.result.Name, r.Directory.FindSpec(r.target.Row.Group)
-	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason != "" || spec == nil {
-		return cmp.Or(reason, "the group was deleted")
+	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason.ReasonCode != "" || spec == nil {
+		return cmp.Or(reason, rollout.Problemf(reasoncode.GroupNotFound, "the group was deleted"))
 	}
 	if freeze := r.Guard.DescribeFreeze(name); freeze != "" {
-		return "the account is " + freeze
+		return rollout.Problemf(reasoncode.Frozen, "the account is %s", freeze)
 	}
 	// The permission to manage a group covers only its current members.
 	if account, found := r.Directory.Accounts.Find(ctx, name); !found || !registry.IsMember(spec, &account) {
-		return "the account is no longer a member of the group"
+		return rollout.Problemf(reasoncode.MemberNotFound, "the account is no longer a member of the group")
 	}
 	step := plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch}
 	if err := r.Directory.ValidateScope(ctx, name, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
-		return err.Error()
+		return rollout.Problemf(reasoncode.OutOfScope, "%s", err)
 	}
-	return ""
+	return rollout.Problem{}
 }
 
 // decideObject reads an object and decides what to do with it. It returns no action if the read fails.
@@ -234,7 +237,7 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 		reason = r.laterStages[account]
 	}
 	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
-		d = rollback.Decision{State: rollback.Skipped, Reason: reason}
+		d = rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Superseded, Reason: reason}
 	}
 	return d, live, result
 }
@@ -252,7 +255,7 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 	deletion := r.newDeletion(c, live)
 	if result.OK() && c.MayHaveOrphans(d, live, interrupted) {
 		result = deletion.resume(ctx, interrupted)
-		d.Reason = cmp.Or(d.Reason, deletion.note)
+		deletion.addNote(&d)
 	}
 	if d.Action == rollback.NoAction || !result.OK() {
 		return deletion.checkAdoption(ctx, d, result)
@@ -266,7 +269,8 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 		if r.DryRun {
 			reason = " would not be rolled back and may need it"
 		}
-		return rollback.Decision{State: rollback.Skipped, Reason: r.result.Objects[i].Ref.String() + reason}, result
+		return rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Blocked,
+			Reason: r.result.Objects[i].Ref.String() + reason}, result
 	}
 	if failed, result := r.checkOwners(ctx, c.AddedOwners(d, live)); failed.Reason != "" {
 		return failed, result
@@ -274,11 +278,11 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 	if d.Action == rollback.Remove || d.Action == rollback.Recreate {
 		if kept, result := deletion.check(ctx); kept.Reason != "" || !result.OK() {
 			if d.Action == rollback.Recreate { // The previous object is still missing.
-				kept = rollback.Decision{State: rollback.Failed, Reason: kept.Reason}
+				kept = rollback.Decision{State: rollback.Failed, ReasonCode: kept.ReasonCode, Reason: kept.Reason}
 			}
 			return deletion.checkAdoption(ctx, kept, result)
 		}
-		d.Reason = cmp.Or(d.Reason, deletion.note)
+		deletion.addNote(&d)
 	}
 	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
 		return r.applyDecision(ctx, c, d, live, deletion)

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file keeps a rollback from undoing other rollouts. A rollback never stops a rollout. It commits its claims and
@@ -120,7 +121,7 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	}
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		if m.Reason = superseded[m.Name]; m.Reason != "" {
-			m.State = rollback.MemberNotRestored
+			m.State, m.ReasonCode = rollback.MemberNotRestored, reasoncode.Superseded
 		}
 	})
 	if r.laterStages, err = r.findLaterStages(ctx); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file finds the members whose previous state is itself the change of a failed rollout, as when a failed stage is
@@ -111,7 +112,7 @@ func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journal.Record, member st
 func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout) {
 	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
 	m := &r.report.Members[i]
-	m.State, m.HasEarlierFailure = rollback.MemberNotRestored, true
+	m.State, m.HasEarlierFailure, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
 	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
 		rollback.Command(r.target.Row.Group, earlier.ID))
 }

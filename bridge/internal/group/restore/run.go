@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -193,6 +194,7 @@ func (r *rollbackRun) restoreMembers(ctx context.Context) {
 func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Report, error) {
 	r.forEachPendingMember(func(m *rollback.MemberResult) {
 		m.State, m.Reason = rollback.MemberNotRestored, fmt.Sprintf("the rollback was stopped: %v", stopped)
+		m.ReasonCode = reasoncode.RollbackStopped
 	})
 	if r.report.CountMembers(rollback.MemberNotRestored) == 0 && !r.hasRestoredDesiredState() {
 		// Save first, so that a newer rollout keeps waiting until the desired state is restored.

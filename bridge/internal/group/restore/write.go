@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -28,8 +29,8 @@ func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 	if err := r.awaitLease(ctx); err != nil {
 		return member.Result{Err: err}
 	}
-	if reason := r.accessProblem(ctx, c); reason != "" {
-		return member.Result{Err: errors.New(reason)}
+	if reason := r.accessProblem(ctx, c); reason.ReasonCode != "" {
+		return member.Result{Err: reason.ReasonCode.Wrap(errors.New(reason.Reason))}
 	}
 	defer func(original member.Client) { r.client = original }(r.client)
 	r.client = admitted
@@ -109,7 +110,8 @@ func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Ch
 	for current, attempt := written, 1; ; attempt++ {
 		target, ok := d.FollowUpTarget(written, current)
 		if !ok {
-			return member.Result{Err: errors.New("it was changed during the rollback")}
+			err := errors.New("it was changed during the rollback")
+			return member.Result{Err: reasoncode.ConcurrentChange.Wrap(err)}
 		}
 		op := c.PatchOperation(current, target)
 		if op == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
 )
 
@@ -127,8 +128,9 @@ type Decision struct {
 	// Target is the object to create, or the object that an update must produce.
 	Target plan.Object
 	// State and Reason are the object's result once the action has succeeded.
-	State  ObjectState
-	Reason string
+	State      ObjectState
+	Reason     string
+	ReasonCode reasoncode.Code
 	// Unedited is the object as the rollout left it. It is set only if the object is skipped because of an edit.
 	Unedited plan.Object
 	// IsUnverified is the value for ObjectResult.IsUnverified.
@@ -138,11 +140,13 @@ type Decision struct {
 }
 
 // Keep returns the decision not to delete an object.
-func Keep(reason string) Decision { return Decision{State: Kept, Reason: reason} }
+func Keep(reason string) Decision {
+	return Decision{State: Kept, ReasonCode: reasoncode.InUse, Reason: reason}
+}
 
 // KeepUnverified returns the decision not to delete an object because a check could not run.
 func KeepUnverified(reason string) Decision {
-	return Decision{State: Kept, Reason: reason, IsUnverified: true}
+	return Decision{State: Kept, ReasonCode: reasoncode.Unverified, Reason: reason, IsUnverified: true}
 }
 
 // MayHaveOrphans reports whether an object that the rollout created is already gone, and may have left dependents.
@@ -166,7 +170,8 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	live = withoutRebuiltAnnotation(live)
 	switch {
 	case c.isUncertain:
-		return Decision{State: Failed, Reason: "its previous state was not stored"}
+		return Decision{State: Failed, ReasonCode: reasoncode.PreviousStateMissing,
+			Reason: "its previous state was not stored"}
 	case c.Intent.IsTrafficPatch && (uidOf(live) != uidOf(c.before) || live == nil || isTerminating(live)):
 		return Decision{State: Unchanged} // The pod has terminated.
 	case !c.outcomeKnown && isSameObject(c.before, live) && !isTerminating(live):
@@ -175,7 +180,7 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 		var inferred bool
 		if c.after, inferred = c.inferAfter(live); !inferred {
 			return Decision{State: Skipped,
-				Reason: "the rollout's result is unknown, and the resource may have a newer change"}
+				ReasonCode: reasoncode.OutcomeUnknown, Reason: "the rollout's result is unknown, and the resource may have a newer change"}
 		}
 	}
 	switch {
@@ -184,7 +189,8 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case uidOf(c.before) != uidOf(c.after):
 		return c.decideDeleted(live, interrupted)
 	case live == nil || isTerminating(live):
-		return Decision{State: Skipped, Reason: "it was deleted after the rollout"}
+		return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
+			Reason: "it was deleted after the rollout"}
 	case uidOf(live) != uidOf(c.after) && !hasSameContent(c.after, live):
 		// The UID alone does not decide, because the rollback of a later rollout may have created the object again.
 		return c.skipEdited()
@@ -193,7 +199,7 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 }
 
 func (c Change) skipEdited() Decision {
-	return Decision{State: Skipped, Reason: reasonChanged, Unedited: c.after}
+	return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonChanged, Unedited: c.after}
 }
 
 // decideCreated decides about an object that the rollout created.
@@ -202,17 +208,17 @@ func (c Change) decideCreated(live plan.Object) Decision {
 	case c.after == nil:
 		return Decision{State: Unchanged}
 	case c.Ref.HasKind("job"):
-		return Decision{State: Kept, Reason: reasonJob}
+		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce, Reason: reasonJob}
 	case live == nil:
 		return Decision{State: Removed}
 	case isTerminating(live) && uidOf(live) == uidOf(c.after):
-		return Decision{State: Removed, Reason: "it is still terminating"}
+		return Decision{State: Removed, ReasonCode: reasoncode.Terminating, Reason: "it is still terminating"}
 	case holdsData(c.Ref):
-		return Decision{State: Kept, Reason: "it can hold data"}
+		return Decision{State: Kept, ReasonCode: reasoncode.HoldsData, Reason: "it can hold data"}
 	case uidOf(live) != uidOf(c.after) || !hasSameContent(c.after, live):
 		return c.skipEdited()
 	case c.wasCreated != nil && !*c.wasCreated:
-		return Decision{State: Failed, Reason: reasonForeign}
+		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
 	}
 	if reason := c.reasonNotToDelete(live); reason != "" {
 		return Keep(reason)
@@ -227,17 +233,19 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case isTerminating(c.before):
 		return Decision{State: Unchanged}
 	case c.Ref.HasKind("job"):
-		return Decision{State: Kept, Reason: reasonJob + ", and the previous Job is not run again"}
+		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce,
+			Reason: reasonJob + ", and the previous Job is not run again"}
 	case c.after == nil && hasController(c.before):
-		return Decision{State: Kept, Reason: "its controller is responsible for creating it again"}
+		return Decision{State: Kept, ReasonCode: reasoncode.Dependent, Reason: "its controller is responsible for creating it again"}
 	case holdsData(c.Ref):
-		return Decision{State: Failed, Reason: "the rollout deleted it, and its data cannot be restored"}
+		return Decision{State: Failed, ReasonCode: reasoncode.HoldsData, Reason: "the rollout deleted it, and its data cannot be restored"}
 	case c.Ref.HasKind("pod") && c.before.NestedObject("spec").StringField("restartPolicy") != "Always":
-		return Decision{State: Kept, Reason: "the previous Pod runs to completion, and is not run again"}
+		return Decision{State: Kept, ReasonCode: reasoncode.RunsOnce, Reason: "the previous Pod runs to completion, and is not run again"}
 	case isTerminating(live):
-		return Decision{State: Failed, Reason: "it is still being deleted"}
+		return Decision{State: Failed, ReasonCode: reasoncode.Terminating, Reason: "it is still being deleted"}
 	case live == nil && c.after != nil && !interrupted:
-		return Decision{State: Skipped, Reason: "it was deleted after the rollout"}
+		return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
+			Reason: "it was deleted after the rollout"}
 	case live == nil:
 		return c.decideCreation(Create)
 	case !isRolloutsObject && hasSameContent(c.before, live):
@@ -248,10 +256,10 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case !isRolloutsObject || !hasSameContent(c.after, live):
 		return c.skipEdited()
 	case c.wasCreated != nil && !*c.wasCreated:
-		return Decision{State: Failed, Reason: reasonForeign}
+		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
 	}
 	if reason := c.reasonNotToDelete(live); reason != "" {
-		return Decision{State: Failed, Reason: reason}
+		return Decision{State: Failed, ReasonCode: reasoncode.InUse, Reason: reason}
 	}
 	return c.decideCreation(Recreate)
 }
@@ -259,7 +267,7 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 func (c Change) decideCreation(action Action) Decision {
 	d := Decision{Action: action, State: Restored, Target: c.before}
 	if deletesClaims(c.before, "whenDeleted") {
-		d.Reason = "its volume claims may have been deleted with it"
+		d.ReasonCode, d.Reason = reasoncode.HoldsData, "its volume claims may have been deleted with it"
 	}
 	return d
 }
@@ -280,9 +288,11 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 		return c.skipEdited()
 	case replicasOf(target) < had && (deletesClaims(live, "whenScaled") || deletesClaims(target, "whenScaled")):
 		d.Target, d.State, d.NeedsDeploy = target.WithReplicas(had), Failed, true
+		d.ReasonCode = reasoncode.HoldsData
 		d.Reason = "its replicas are not restored, because scaling down would delete volume claims"
 	}
 	if scaledByOthers {
+		d.ReasonCode = reasoncode.ConcurrentChange
 		d.Reason = "its replicas were changed after the rollout, and are left as they are"
 	}
 	return d

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file defines the result of a rollback. A result is stored unencrypted, so it must not quote a Secret.
@@ -53,9 +54,10 @@ const (
 
 // ObjectResult is what a rollback did with one object.
 type ObjectResult struct {
-	Ref    plan.Ref    `json:"ref"`
-	State  ObjectState `json:"state"`
-	Reason string      `json:"reason,omitempty"`
+	Ref        plan.Ref        `json:"ref"`
+	State      ObjectState     `json:"state"`
+	Reason     string          `json:"reason,omitempty"`
+	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
 	// IsDependent is true if a controller created the object for an object of the rollout.
 	IsDependent bool `json:"dependent,omitempty"`
 	// IsUnverified is true if the object is kept because a check could not run. A retry may remove the object.
@@ -76,8 +78,9 @@ type MemberResult struct {
 	Name  string      `json:"name"`
 	State MemberState `json:"state"`
 	// Reason is why the member is unhealthy, or why the rollback could not continue in the member.
-	Reason  string         `json:"reason,omitempty"`
-	Objects []ObjectResult `json:"objects,omitempty"`
+	Reason     string          `json:"reason,omitempty"`
+	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
+	Objects    []ObjectResult  `json:"objects,omitempty"`
 	// OmittedKeptCount is the number of kept objects that Report.OmitObjects has removed from Objects.
 	OmittedKeptCount int `json:"omittedKept,omitempty"`
 	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
@@ -224,7 +227,7 @@ func (r *Report) OmitObjects(matches func(ObjectResult) bool) {
 		m.Objects = slices.DeleteFunc(slices.Clone(m.Objects), matches)
 		m.OmittedKeptCount += kept - m.countKept()
 		if m.State == MemberNotRestored && m.Reason == "" && !slices.ContainsFunc(m.Objects, ObjectResult.IsProblem) {
-			m.Reason = "not every resource was restored"
+			m.ReasonCode, m.Reason = reasoncode.NotRestorable, "not every resource was restored"
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package rollout
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // Action is work that the caller of a Machine must do. The caller reports the result of an action by calling the
 // Machine method that the action's documentation names. Replan and Finish have no result.
@@ -97,6 +101,7 @@ type Result struct {
 type Signals struct {
 	// StopReason is why the rollout must stop, such as an abort, a freeze or a newer rollout.
 	StopReason string
+	StopCode   reasoncode.Code
 	// BlockingRolloutID is the ID of an older rollout of the same objects that may still change members.
 	BlockingRolloutID string
 	// OrcaHasPolled is true if Orca has ever polled the rollout's task. SinceLastOrcaPoll is the time since the last

@@ -1,9 +1,10 @@
 package rollout
 
 import (
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -28,8 +29,8 @@ const (
 	planTTL = 10 * time.Second
 )
 
-// PausedReason is the State.Reason of a rollout that waits for Orca to poll its task.
-const PausedReason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
+// pausedReason is the State.Reason of a rollout that waits for Orca to poll its task.
+const pausedReason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
 	"or Orca is slow or restarting"
 
 // waveGate holds the state that determines when the next wave may start.
@@ -64,8 +65,8 @@ func (m *Machine) signalsAllowChange(now time.Time) bool {
 	return m.journal.hasLease(now) && m.journal.signals.BlockingRolloutID == "" && !m.isPaused(now)
 }
 
-// Reason returns State.Reason without copying the state.
-func (m *Machine) Reason() string { return m.state.Reason }
+// ReasonCode returns State.ReasonCode without copying the state.
+func (m *Machine) ReasonCode() reasoncode.Code { return m.state.ReasonCode }
 
 // isPaused reports whether the rollout is paused because Orca has stopped polling its task.
 func (m *Machine) isPaused(now time.Time) bool {
@@ -76,34 +77,37 @@ func (m *Machine) isPaused(now time.Time) bool {
 func (m *Machine) stopIfTimedOut(now time.Time) {
 	switch {
 	case m.journal.isUnavailable(now):
-		m.Stop(fmt.Sprintf("the database has been unavailable for %s: %s", m.journal.outageTimeout(), m.journal.lastError))
+		m.Stop(Problemf(reasoncode.DatabaseUnavailable,
+			"the database has been unavailable for %s: %s", m.journal.outageTimeout(), m.journal.lastError))
 	case m.journal.signals.OrcaHasPolled && m.journal.hasLease(now) &&
 		now.Sub(m.journal.orcaPolledAt) > OrcaPollTimeout:
-		m.Stop(fmt.Sprintf("Orca has not polled the task for %s; the pipeline was canceled or timed out",
+		m.Stop(Problemf(reasoncode.StageAbandoned,
+			"Orca has not polled the task for %s; the pipeline was canceled or timed out",
 			OrcaPollTimeout))
 	}
 }
 
 // updateWaitReason keeps State.Reason up to date while the rollout runs.
 func (m *Machine) updateWaitReason(now time.Time) {
-	reason := ""
+	var reason Problem
 	switch {
 	case m.journal.lastError != "":
-		reason = "waiting for the database"
+		reason = Problemf(reasoncode.DatabaseUnavailable, "waiting for the database")
 	case m.journal.signals.BlockingRolloutID != "":
-		reason = "waiting for the older rollout " + m.journal.signals.BlockingRolloutID + " to stop"
+		reason = Problemf(reasoncode.WaitingForRollout, "waiting for the older rollout %s to stop",
+			m.journal.signals.BlockingRolloutID)
 		m.gate.hasStalePlans = true
 	case m.isPaused(now) && m.journal.signals.SinceLastOrcaPoll > OrcaPollTTL:
 		// Also check SinceLastOrcaPoll, which the journal reported. isPaused alone can be true just because the journal
 		// has not been read recently.
-		reason = PausedReason
+		reason = Problemf(reasoncode.Paused, pausedReason)
 	}
-	waiting := reason != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking) > 0
+	waiting := reason.ReasonCode != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking) > 0
 	if waiting && now.Sub(m.gate.createdAt) > planTTL {
 		m.gate.hasStalePlans = true
 	}
-	if reason != m.state.Reason {
-		m.state.Reason = reason
+	if reason.Reason != m.state.Reason {
+		m.state.SetReason(reason)
 		m.journal.version++
 	}
 }

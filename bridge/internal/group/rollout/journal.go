@@ -1,6 +1,10 @@
 package rollout
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 const (
 	// TickInterval is the maximum time that the caller may wait between two calls of Machine.Next.
@@ -72,11 +76,15 @@ func (m *Machine) saveOrFinish(now time.Time) []Action {
 		case j.savedVersion == j.version:
 		case m.state.Outcome == Complete && m.cfg.AutoRollback:
 			// Report a failure, because the rollout will be rolled back as abandoned once the database is available.
-			m.state.Outcome, m.state.Reason = Stopped, "the success of the rollout cannot be recorded: "+j.lastError
+			m.state.Outcome = Stopped
+			m.state.SetReason(Problemf(reasoncode.DatabaseUnavailable,
+				"the success of the rollout cannot be recorded: %s", j.lastError))
 		case m.state.Outcome == Partial:
 			// Turn the partial success into a failure. Without the saved state, later pipeline stages could not exclude
 			// the failed members.
-			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError
+			m.state.Outcome = Stopped
+			m.state.SetReason(Problemf(reasoncode.DatabaseUnavailable,
+				"the failed members cannot be recorded: %s", j.lastError))
 		}
 		m.finished = true
 		return []Action{Finish{State: m.State()}}
@@ -108,7 +116,7 @@ func (m *Machine) RecordSaveSuccess(s Signals) {
 	j.signals, j.orcaPolledAt = s, j.saveSentAt.Add(-s.SinceLastOrcaPoll)
 	j.failingSince, j.lastError = time.Time{}, ""
 	if s.StopReason != "" {
-		m.Stop(s.StopReason)
+		m.Stop(Problem{ReasonCode: s.StopCode, Reason: s.StopReason})
 	}
 }
 

@@ -1,6 +1,10 @@
 package rollout
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // Config is the policy of one rollout.
 type Config struct {
@@ -125,9 +129,10 @@ func (m *Machine) Next(now time.Time) (actions []Action) {
 func (m *Machine) SetMaxConcurrent(n int) { m.cfg.MaxConcurrent = n }
 
 // Stop prevents further changes from starting. The rollout ends when the changes in flight have finished.
-func (m *Machine) Stop(reason string) {
+func (m *Machine) Stop(reason Problem) {
 	if m.state.Outcome == Running && !m.state.Stopping {
-		m.state.Stopping, m.state.Reason = true, reason
+		m.state.Stopping = true
+		m.state.SetReason(reason)
 		m.journal.version++
 	}
 }
@@ -192,9 +197,9 @@ func (m *Machine) failMember(i int, r Result) {
 	m.setPhase(i, Failed, r.Problem)
 	switch {
 	case r.Code == Conflict:
-		m.Stop("a resource in the rollout was changed by someone else")
+		m.Stop(Problemf(reasoncode.ConcurrentChange, "a resource in the rollout was changed by someone else"))
 	case m.state.CountMembers(Failed) > m.cfg.MaxFailures:
-		m.Stop("")
+		m.Stop(Problem{})
 	default:
 		m.stopIfRequiredWaveFailed(m.state.Members[i].Wave)
 	}
@@ -245,7 +250,7 @@ func (m *Machine) dryRunMembers() (actions []Action) {
 	case m.state.Stopping || m.state.CountMembers(Failed) > 0:
 		m.end(Rejected)
 	case passed == 0:
-		m.Stop("no member is available")
+		m.Stop(Problemf(reasoncode.NoMemberAvailable, "no member is available"))
 		m.end(Rejected)
 	default:
 		m.assignWaves()
@@ -256,7 +261,7 @@ func (m *Machine) dryRunMembers() (actions []Action) {
 // advance runs the current wave, and then starts the next one or ends the rollout.
 func (m *Machine) advance(now time.Time) []Action {
 	if m.state.CountMembers(Failed) > m.cfg.MaxFailures {
-		m.Stop("")
+		m.Stop(Problem{})
 	}
 	m.stopIfTimedOut(now)
 	if m.state.Stopping {
@@ -318,7 +323,7 @@ func (m *Machine) finishStopping(now time.Time) {
 			member.Phase = lastKnownPhase(*member)
 		case member.Phase != Applying:
 		case m.memberRuntimes[i].resumed:
-			m.setPhase(i, Failed, Problem{Reason: "outcome unknown: the bridge stopped during the change"})
+			m.setPhase(i, Failed, InterruptedChange())
 		default:
 			member.Phase, member.Changed = Pending, false
 		}
@@ -336,7 +341,7 @@ func (m *Machine) finishStopping(now time.Time) {
 
 func (m *Machine) end(outcome Outcome) {
 	if !m.state.Stopping {
-		m.state.Reason = ""
+		m.state.SetReason(Problem{})
 	}
 	m.state.Outcome, m.state.Stopping = outcome, false
 	m.journal.version++

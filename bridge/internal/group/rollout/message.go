@@ -14,27 +14,36 @@ const (
 	maxProgressReasons = 3
 )
 
-// Error returns the message for a rollout that did not succeed. If detailed is true, the message may quote Secrets.
-func (s State) Error(detailed bool) string {
-	var summary string
-	switch failed := s.CountMembers(Failed); {
-	case s.Outcome == Rejected && s.Reason == "":
-		summary = fmt.Sprintf("%d of %d clusters rejected the change; nothing was changed", failed, len(s.Members))
-	case s.Outcome == Rejected:
-		summary = s.Reason + "; nothing was changed"
-	default:
-		changed := 0
-		for _, m := range s.Members {
-			if m.Changed {
-				changed++
-			}
-		}
-		summary = fmt.Sprintf("rollout stopped in wave %d of %d (%d of %d clusters changed, %d not started)",
-			s.StartedWaveCount, s.WaveCount(), changed, len(s.Members), s.CountMembers(Pending))
-		if s.Reason != "" {
-			summary += ": " + s.Reason
+// Headline returns one line about a rollout that did not succeed.
+func (s State) Headline() string {
+	switch {
+	case s.Outcome != Rejected:
+		return "rollout stopped " + s.DescribeStop()
+	case s.Reason == "":
+		return fmt.Sprintf("%d of %d clusters rejected the change; nothing was changed", s.CountMembers(Failed),
+			len(s.Members))
+	}
+	return s.Reason + "; nothing was changed"
+}
+
+// DescribeStop returns where and why a rollout stopped, such as "in wave 1 of 2 (…): the group is frozen".
+func (s State) DescribeStop() string {
+	changed := 0
+	for _, m := range s.Members {
+		if m.Changed {
+			changed++
 		}
 	}
+	text := fmt.Sprintf("in wave %d of %d (%d of %d clusters changed, %d not started)",
+		s.StartedWaveCount, s.WaveCount(), changed, len(s.Members), s.CountMembers(Pending))
+	if s.Reason != "" {
+		text += ": " + s.Reason
+	}
+	return text
+}
+
+// Error returns the message for a rollout that did not succeed. If detailed is true, the message may quote Secrets.
+func (s State) Error(detailed bool) string {
 	phase := Failed
 	if s.CountMembers(Failed) == 0 {
 		phase = Progressing
@@ -42,7 +51,7 @@ func (s State) Error(detailed bool) string {
 	if s.CountMembers(Skipped) == len(s.Members) {
 		phase = Skipped
 	}
-	return summary + s.formatMembers(phase, detailed)
+	return s.Headline() + s.formatMembers(phase, detailed)
 }
 
 // Warnings returns the messages about the waves and members that were skipped or failed in a successful rollout.

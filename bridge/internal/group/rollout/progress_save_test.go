@@ -3,6 +3,8 @@ package rollout
 import (
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 func TestMachine_DelaysOnlyProgressSaves(t *testing.T) {
@@ -21,6 +23,6 @@ func TestMachine_DelaysOnlyProgressSaves(t *testing.T) {
 	m.RecordHealthProgress("a", Problem{Reason: "starting"})
 	expectSave(heartbeatInterval, false)
 	expectSave(delay, true)
-	m.Stop("aborted")
+	m.Stop(Problemf(reasoncode.Aborted, "aborted"))
 	expectSave(delay+TickInterval, true)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
@@ -82,7 +83,7 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 		}},
 		{"treats an Orca restart as a cancellation", ruleSurvives, func(o *owner) {
 			if o.m.isPaused(o.w.clock()) {
-				o.m.Stop("canceled")
+				o.m.Stop(Problemf(reasoncode.Canceled, "canceled"))
 			}
 		}},
 	} {

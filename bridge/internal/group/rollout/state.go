@@ -1,6 +1,11 @@
 package rollout
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
 
 // Phase is the state of one member in a rollout.
 type Phase string
@@ -38,6 +43,7 @@ func (o Outcome) Succeeded() bool { return o == Complete || o == Partial }
 
 // Problem explains why a member failed, was skipped or is not healthy yet.
 type Problem struct {
+	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
 	// Reason is the redacted explanation. It quotes no Secret, so it can be stored and shown to any user.
 	Reason string `json:"reason,omitempty"`
 	// Summary is Reason without the parts that are specific to one member, such as pod names. It is set only for the
@@ -84,9 +90,22 @@ type State struct {
 	Outcome          Outcome `json:"outcome"`
 	// Reason is why the rollout stopped, or what it waits for. It is empty if members' failures explain the outcome.
 	Reason string `json:"reason,omitempty"`
+	// ReasonCode is the code of Reason.
+	ReasonCode reasoncode.Code `json:"reasonCode,omitempty"`
 	// Stopping is true if the rollout starts no more changes and only waits for the changes in flight. Reason no longer
 	// changes after that.
 	Stopping bool `json:"stopping,omitempty"`
+}
+
+// SetReason sets Reason and ReasonCode.
+func (s *State) SetReason(p Problem) { s.ReasonCode, s.Reason = p.ReasonCode, p.Reason }
+
+// OutcomeCode returns why the rollout has its outcome. Unlike ReasonCode, it is never empty.
+func (s State) OutcomeCode() reasoncode.Code {
+	return cmp.Or(s.ReasonCode, map[Outcome]reasoncode.Code{
+		Running: reasoncode.Progressing, Complete: reasoncode.Succeeded, Partial: reasoncode.PartiallySucceeded,
+		Rejected: reasoncode.PreflightFailed, Stopped: reasoncode.MembersFailed,
+	}[s.Outcome], reasoncode.Unknown)
 }
 
 // Clone returns a copy that shares only the fields that never change.

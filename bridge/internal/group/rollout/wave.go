@@ -1,9 +1,10 @@
 package rollout
 
 import (
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file stores the settings of each wave, and limits how many members of a wave change at the same time.
@@ -66,7 +67,7 @@ func (s State) Wave(number int) Wave {
 func (m *Machine) assignWaves() {
 	plan, err := m.cfg.PlanWaves(m.state.Members)
 	if err != nil {
-		m.Stop(err.Error())
+		m.Stop(ProblemOf(err))
 		m.end(Rejected)
 		return
 	}
@@ -159,6 +160,6 @@ func (m *Machine) startWaitingMembers(now time.Time) {
 func (m *Machine) stopIfRequiredWaveFailed(wave int) {
 	if m.state.Wave(wave).Required &&
 		m.state.countInWave(wave, Pending, Applying, Progressing, Soaking, Healthy, Applied) == 0 {
-		m.Stop(fmt.Sprintf("all members that were chosen for wave %d failed", wave))
+		m.Stop(Problemf(reasoncode.MembersFailed, "all members that were chosen for wave %d failed", wave))
 	}
 }

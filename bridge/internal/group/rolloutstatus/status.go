@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -13,7 +12,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/legacy"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -27,8 +28,11 @@ type Status struct {
 	// State is a rollout.Outcome or "interrupted".
 	State string
 	// Reason is why the rollout did not succeed, or what it waits for.
-	Reason  string
-	Members []rollout.Member
+	Reason     string
+	ReasonCode reasoncode.Code
+	// StopDetail is rollout.State.DescribeStop for a stopped rollout.
+	StopDetail string
+	Members    []rollout.Member
 	// Diff is the result of the preflight. It is nil if no dry run was started.
 	Diff *diff.Report
 	// Rollback is nil unless the rollout has been, is being, or is about to be rolled back.
@@ -121,12 +125,16 @@ func (s *Reader) findRollbacksOrPending(ctx context.Context, rows []store.Rollou
 
 // FromRecord returns the status of a rollout.
 func FromRecord(r *journal.Record) Status {
-	row := r.Row
+	row, stopDetail := r.Row, ""
+	if r.Summary.State != nil && row.State == string(rollout.Stopped) {
+		stopDetail = r.State.DescribeStop()
+	}
+	code, reason := statusReason(r)
 	return Status{
 		ID: row.ID, Group: row.Group, Verb: row.Verb, Target: row.Target, User: row.User,
 		ExecutionID: journal.PipelineID(row.ExecutionHeader), StartedAt: time.Now().Add(-row.Age),
-		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: statusReason(r),
-		Members: r.State.Members, Diff: r.Summary.Diff, Rollback: r.Rollback,
+		UpdatedAt: time.Now().Add(-row.HeartbeatAge), State: row.State, Reason: reason, ReasonCode: code,
+		StopDetail: stopDetail, Members: r.State.Members, Diff: r.Summary.Diff, Rollback: r.Rollback,
 		Waves: r.State.Waves, WaveWarnings: r.State.WaveWarnings, Application: r.Summary.Application,
 		AbortEffect: abortEffect(r),
 	}
@@ -146,22 +154,26 @@ func abortEffect(r *journal.Record) rollout.AbortEffect {
 }
 
 // statusReason returns one line that explains why a rollout did not succeed, or what it is waiting for.
-func statusReason(r *journal.Record) string {
+func statusReason(r *journal.Record) (reasoncode.Code, string) {
 	switch {
 	case r.Row.State == journal.StateInterrupted:
-		return journal.InterruptedReason
+		return reasoncode.Interrupted, journal.InterruptedReason
 	case r.IsUnfinished() && r.Row.StopReason != "":
-		return "stopping: " + r.Row.StopReason
+		return reasoncode.Stopping, "stopping: " + r.Row.StopReason
 	case r.IsUnfinished() && r.Row.HeartbeatAge > rollout.LeaseTTL && !r.IsAwaitedByStage():
-		return fmt.Sprintf("no progress from bridge %s, its Clouddriver or Fiat for %s", r.Row.Bridge,
+		return reasoncode.Stalled, fmt.Sprintf("no progress from bridge %s, its Clouddriver or Fiat for %s", r.Row.Bridge,
 			r.Row.HeartbeatAge.Round(time.Second))
 	case r.IsUnfinished() && r.IsAwaitedByStage() && r.Row.HeartbeatAge > stagePollTTL:
-		return fmt.Sprintf("Orca stopped waiting %s ago while %s was not healthy, as after a stage timeout; "+
-			`to stop the rollout now, run "fairlead group abort %s"`, r.Row.HeartbeatAge.Round(time.Second),
+		return reasoncode.StageAbandoned, fmt.Sprintf(
+			"Orca stopped waiting %s ago while %s was not healthy, as after a stage timeout; "+
+				`to stop the rollout now, run "fairlead group abort %s"`, r.Row.HeartbeatAge.Round(time.Second),
 			r.Summary.AwaitedObjects[0], shell.Quote(r.Row.Group))
 	case r.IsUnfinished():
-		return r.State.Reason
+		return r.State.OutcomeCode(), r.State.Reason
+	case r.Summary.State == nil:
+		return "", legacy.RolloutHeadline(r.Row.Group, r.Summary.Error)
+	case r.State.Outcome.Succeeded():
+		return r.Summary.OutcomeCode, ""
 	}
-	summary, _, _ := strings.Cut(strings.TrimPrefix(r.Summary.Error, "group "+r.Row.Group+": "), ":\n")
-	return summary
+	return r.Summary.OutcomeCode, r.State.Headline()
 }

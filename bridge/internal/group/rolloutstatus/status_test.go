@@ -14,7 +14,7 @@ import (
 func TestStatusReason_NamesFiatAsPossibleCauseOfStall(t *testing.T) {
 	for _, state := range []string{string(rollout.Running), journal.StateInterrupted} {
 		r := journal.Record{Row: store.Rollout{State: state, Bridge: "one", HeartbeatAge: time.Minute}}
-		if reason := statusReason(&r); !strings.Contains(reason, "Fiat") {
+		if _, reason := statusReason(&r); !strings.Contains(reason, "Fiat") {
 			t.Errorf("%s: reason %q does not mention Fiat", state, reason)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // AbortResult describes the rollouts that an abort stops.
@@ -37,7 +38,8 @@ func (s *Supervisor) Abort(ctx context.Context, group, id, actor string) (AbortR
 		if id != "" && rolloutID != id {
 			continue
 		}
-		if err := s.Journal.StopRollout(ctx, row.ID, "aborted by "+cmp.Or(actor, "an operator")); err != nil {
+		if err := s.Journal.StopRollout(ctx, row.ID, reasoncode.Aborted,
+			"aborted by "+cmp.Or(actor, "an operator")); err != nil {
 			return result, err
 		}
 		if result.IDs = append(result.IDs, rolloutID); report != nil {

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -121,14 +121,15 @@ func (s *Supervisor) EndAbandonedRollout(ctx context.Context, r *journal.Record)
 		return err
 	}
 	if r.Row.Owner = lease.Row.Owner; r.IsAwaitedByStage() {
-		return s.stopAwaitedRollout(ctx, r, cmp.Or(r.Row.StopReason, fmt.Sprintf("Orca stopped waiting while %s was "+
-			"not healthy; the stage timed out, or the pipeline was canceled or paused", r.Summary.AwaitedObjects[0])))
+		return s.stopAwaitedRollout(ctx, r, cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason),
+			rollout.Problemf(reasoncode.StageAbandoned, "Orca stopped waiting while %s was "+
+				"not healthy; the stage timed out, or the pipeline was canceled or paused", r.Summary.AwaitedObjects[0])))
 	}
-	r.State.Outcome, r.State.Stopping, r.State.Reason = rollout.Stopped, false, journal.InterruptedReason
+	r.State.Outcome, r.State.Stopping = rollout.Stopped, false
+	r.State.SetReason(rollout.Problemf(reasoncode.Interrupted, journal.InterruptedReason))
 	for i, m := range r.State.Members {
 		if m.Phase == rollout.Applying {
-			r.State.Members[i].Phase = rollout.Failed
-			r.State.Members[i].Reason = "outcome unknown: the bridge stopped during the change"
+			r.State.Members[i].Phase, r.State.Members[i].Problem = rollout.Failed, rollout.InterruptedChange()
 		}
 	}
 	return s.Journal.SaveRecord(ctx, r)

@@ -14,6 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/operations/healthcheck"
 	"github.com/fairlead/fairlead/internal/health"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -124,17 +125,18 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 	case mustStop:
 		for i, m := range w.State.Members {
 			if reason, failed := failures[m.Name]; failed {
-				w.State.Members[i].Phase, w.State.Members[i].Problem = rollout.Failed,
-					rollout.Problemf("%s: %s", w.ref, reason)
+				w.State.Members[i].Phase, w.State.Members[i].Problem = rollout.Failed, reason
 			}
 		}
-		err := w.supervisor.stopAwaitedRollout(ctx, w.Record, w.Row.StopReason)
+		err := w.supervisor.stopAwaitedRollout(ctx, w.Record, journal.StopRequest(w.Row.StopCode, w.Row.StopReason))
 		return w.failedHealth(report), err
 	case w.IsAwaitedByStage():
 		w.State.Outcome = rollout.Running
-		w.State.Reason = fmt.Sprintf("the stage is waiting for %s to be healthy", w.Summary.AwaitedObjects[0])
+		w.State.SetReason(rollout.Problemf(reasoncode.StageWaiting, "the stage is waiting for %s to be healthy",
+			w.Summary.AwaitedObjects[0]))
 	default:
-		w.State.Outcome, w.State.Reason = w.State.SuccessfulOutcome(), ""
+		w.State.Outcome = w.State.SuccessfulOutcome()
+		w.State.SetReason(rollout.Problem{})
 	}
 	if isPending && report != nil && report.GetState() != clouddriverv1.Health_STATE_FAILED {
 		report.State = clouddriverv1.Health_STATE_PROGRESSING // Only another poll can complete the rollout.
@@ -144,14 +146,14 @@ func (w *StageWait) Observe(ctx context.Context, readings []healthcheck.Reading,
 
 // assess returns the members that fail the stage, and reports whether Orca keeps waiting for the rollout's change. The
 // reasons quote no cluster, because the rollout's manifests are no longer available to redact them.
-func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]string, isPending bool) {
+func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]rollout.Problem, isPending bool) {
 	if len(readings) == 0 {
 		return nil, slices.ContainsFunc(w.ChangedMembers(), func(member string) bool {
 			t, tracked := w.findObject(member)
 			return tracked && !t.RanToCompletion
 		})
 	}
-	failures, restarted := map[string]string{}, map[string]string{}
+	failures, restarted := map[string]rollout.Problem{}, map[string]rollout.Problem{}
 	for _, r := range readings {
 		t, _ := w.findObject(r.Account)
 		hasRestarted := t.Soak.Restarts != nil && r.Outcome.GetRestartCount() > t.Soak.RestartCount()
@@ -161,9 +163,10 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 		switch live, err := plan.Decode(r.Output); {
 		case err != nil || !t.FingerprintAfter.Matches(live.ContentFingerprint()): // It has someone else's change.
 		case r.State == health.Failed:
-			failures[r.Account] = "failed after the last wave"
+			failures[r.Account] = rollout.Problemf(r.ReasonCode(), "%s: failed after the last wave", w.ref)
 		case hasRestarted:
-			restarted[r.Account] = "a container restarted after the last wave"
+			restarted[r.Account] = rollout.Problemf(reasoncode.ContainerRestarted,
+				"%s: a container restarted after the last wave", w.ref)
 			fallthrough
 		default:
 			isPending = isPending || r.IsPending()
@@ -176,7 +179,7 @@ func (w *StageWait) assess(readings []healthcheck.Reading) (failures map[string]
 }
 
 // stopAwaitedRollout stops a rollout that had succeeded. Run then starts its automatic rollback.
-func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, reason string) error {
+func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, reason rollout.Problem) error {
 	// A sync must not spread the release. Leave the manifests that a later rollout has stored.
 	for key := range r.Detail.ClaimedObjects {
 		last, err := s.Journal.RolloutsOfObject(ctx, r.Row.Group, key, 1)
@@ -187,7 +190,8 @@ func (s *Supervisor) stopAwaitedRollout(ctx context.Context, r *journal.Record, 
 			return err
 		}
 	}
-	r.State.Outcome, r.State.Reason = rollout.Stopped, reason
+	r.State.Outcome = rollout.Stopped
+	r.State.SetReason(reason)
 	if err := s.Journal.SaveRecord(ctx, r); err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // compareWithDesired records in state how a member's live object, which may be nil, relates to the desired object.
@@ -22,9 +24,10 @@ func (s *planner) compareWithDesired(ctx context.Context, o *syncObject, member 
 	case (err != nil || versionHasOtherValues) && isSupersededVersion(o, s.objects):
 		state.hasDesiredManifest = true // An old version keeps its old values, so there is nothing to sync.
 	case err != nil:
-		state.problem = err.Error()
+		state.problem = rollout.Problemf(reasoncode.SubstitutionFailed, "%s", err)
 	case versionHasOtherValues:
-		state.problem = "the values have changed since this version was deployed; deploy again to create a new version"
+		state.problem = rollout.Problemf(reasoncode.VersionConflict,
+			"the values have changed since this version was deployed; deploy again to create a new version")
 		state.skipped = true
 	}
 }

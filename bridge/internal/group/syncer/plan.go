@@ -12,7 +12,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -58,9 +60,9 @@ type memberObjectState struct {
 	// or with earlier values.
 	appliedOp *linkv1.Operation
 
-	problem string
+	problem rollout.Problem
 	// skipped is true if the problem does not prevent a sync of the member's other objects.
-	skipped, disconnected bool
+	skipped bool
 }
 
 // planSync reads the desired objects in the selected members. An object that is out of sync in any selected member is
@@ -76,7 +78,7 @@ func (sy *Syncer) planSync(ctx context.Context, group string, members, selected 
 	member.ForEach(selected, func(_ int, account string) { s.readObjects(ctx, account, s.objects) })
 	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *syncObject) bool {
 		return o.countMembers(func(state memberObjectState) bool {
-			return !state.hasDesiredManifest && state.problem == ""
+			return !state.hasDesiredManifest && state.problem.ReasonCode == ""
 		}) == 0
 	})
 	member.ForEach(members, func(_ int, account string) {
@@ -92,7 +94,7 @@ func (sy *Syncer) planSync(ctx context.Context, group string, members, selected 
 		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.modified }
 		running := o.countMembers(isRunning)
 		other := o.countMembers(func(state memberObjectState) bool {
-			return state.problem == "" && !state.missing && !isRunning(state)
+			return state.problem.ReasonCode == "" && !state.missing && !isRunning(state)
 		})
 		if running == 0 || other > running {
 			s.outdatedKeys = append(s.outdatedKeys, o.Key)
@@ -137,11 +139,11 @@ func (s *planner) readObjects(ctx context.Context, account string, objects []*sy
 	for _, o := range objects {
 		var state memberObjectState
 		if err := s.syncer.Directory.ValidateScope(ctx, account, o.Plan); err != nil {
-			state.problem, state.skipped = err.Error(), true
+			state.problem, state.skipped = rollout.Problemf(reasoncode.OutOfScope, "%s", err), true
 		} else if live, a := s.client.GetObject(ctx, account, member.NewGet(o.Step.Ref)); s.recordIfBusy(a) {
 			return
 		} else if !a.OK() {
-			state.problem, state.disconnected = a.ToProblem(nil, o.Step.MayTouchSecret).Reason, a.IsDisconnected()
+			state.problem = a.ToProblem(nil, o.Step.MayTouchSecret)
 		} else {
 			fingerprint := live.Fingerprint()
 			state.missing, state.contentHash, state.replicas = live == nil, fingerprint.ContentHash,
@@ -149,7 +151,7 @@ func (s *planner) readObjects(ctx context.Context, account string, objects []*sy
 			s.compareWithDesired(ctx, o, account, live, &state)
 		}
 		s.recordState(o, account, state)
-		if state.disconnected {
+		if state.problem.ReasonCode == reasoncode.Disconnected {
 			return
 		}
 	}

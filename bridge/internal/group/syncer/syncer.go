@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
@@ -40,7 +41,8 @@ type Result struct {
 	// OutdatedCauses has the cause and the next step for each outdated key that a recent rollout explains.
 	OutdatedCauses map[string]string
 	// Error explains why the sync's rollout did not succeed. It is empty on success.
-	Error string
+	Error     string
+	ErrorCode reasoncode.Code
 }
 
 // AccountResult is the result of a sync for one account.
@@ -56,7 +58,8 @@ type OutOfSyncObject struct {
 	Key     string
 	Missing bool
 	// Problem is why the object is still out of sync or is not healthy.
-	Problem string
+	Problem     string
+	ProblemCode reasoncode.Code
 }
 
 // Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
@@ -95,7 +98,9 @@ func (sy *Syncer) sync(ctx context.Context, canView registry.Visibility, name st
 	if err != nil {
 		return Result{}, err
 	}
-	res.Error = outcome.ErrorMessage
+	if res.Error = outcome.ErrorMessage; res.Error != "" {
+		res.ErrorCode = outcome.OutcomeCode
+	}
 	setObjectProblems(res.Accounts, outcome)
 	return res, ctx.Err()
 }
@@ -113,11 +118,12 @@ func setObjectProblems(accounts []AccountResult, outcome deploy.SyncOutcome) {
 			switch object := &account.OutOfSyncObjects[j]; {
 			case object.Problem != "":
 			case m.Phase == rollout.Pending:
-				object.Problem = "not started"
+				object.ProblemCode, object.Problem = reasoncode.NotStarted, "not started"
 			case failedObject == "" || failedObject == object.Key:
+				object.ProblemCode = cmp.Or(m.ReasonCode, reasoncode.NotReady)
 				object.Problem = cmp.Or(m.Reason, "not healthy yet")
 			default:
-				object.Problem = "blocked by " + failedObject
+				object.ProblemCode, object.Problem = reasoncode.Blocked, "blocked by "+failedObject
 			}
 		}
 	}
@@ -134,17 +140,17 @@ func (s *planner) planMember(ctx context.Context, account, id string) (AccountRe
 			continue
 		}
 		synced.OutOfSyncObjects = append(synced.OutOfSyncObjects, OutOfSyncObject{Key: o.Key, Missing: state.missing,
-			Problem: state.problem})
+			Problem: state.problem.Reason, ProblemCode: state.problem.ReasonCode})
 		switch {
-		case state.problem == "":
+		case state.problem.ReasonCode == "":
 			objectCommands, err := o.syncCommands(state)
 			if err != nil {
 				return synced, planset.MemberPlan{}, err
 			}
 			commands = append(commands, objectCommands...)
 		case !state.skipped && unavailable == nil:
-			unavailable = &planset.MemberPlan{Problem: rollout.Problemf("%s: %s", o.Key, state.problem),
-				Disconnected: state.disconnected}
+			unavailable = &planset.MemberPlan{
+				Problem: rollout.Problemf(state.problem.ReasonCode, "%s: %s", o.Key, state.problem.Reason)}
 		}
 	}
 	if unavailable != nil {

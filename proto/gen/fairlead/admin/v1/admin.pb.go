@@ -9050,6 +9050,7 @@ type GroupProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	ReasonCode    string                 `protobuf:"bytes,3,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9098,6 +9099,13 @@ func (x *GroupProblem) GetReason() string {
 	return ""
 }
 
+func (x *GroupProblem) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
 // RolloutProblem is a rollout that needs attention. Fields that Rollout also has mean the same.
 type RolloutProblem struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -9117,7 +9125,10 @@ type RolloutProblem struct {
 	// The summary of the rollout's rollback, if any.
 	Rollback string `protobuf:"bytes,12,opt,name=rollback,proto3" json:"rollback,omitempty"`
 	// What to do next.
-	Fix           string `protobuf:"bytes,13,opt,name=fix,proto3" json:"fix,omitempty"`
+	Fix string `protobuf:"bytes,13,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The reason codes of reason and failure.
+	ReasonCode    string `protobuf:"bytes,14,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
+	FailureCode   string `protobuf:"bytes,15,opt,name=failure_code,json=failureCode,proto3" json:"failure_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9239,6 +9250,20 @@ func (x *RolloutProblem) GetRollback() string {
 func (x *RolloutProblem) GetFix() string {
 	if x != nil {
 		return x.Fix
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
+func (x *RolloutProblem) GetFailureCode() string {
+	if x != nil {
+		return x.FailureCode
 	}
 	return ""
 }
@@ -9883,7 +9908,9 @@ type SyncGroupResponse struct {
 	// The cause and the next step for each outdated object that a recent rollout explains.
 	OutdatedCauses map[string]string `protobuf:"bytes,5,rep,name=outdated_causes,json=outdatedCauses,proto3" json:"outdated_causes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The rollout that a sync with no_wait has started.
-	RolloutId     string `protobuf:"bytes,6,opt,name=rollout_id,json=rolloutId,proto3" json:"rollout_id,omitempty"`
+	RolloutId string `protobuf:"bytes,6,opt,name=rollout_id,json=rolloutId,proto3" json:"rollout_id,omitempty"`
+	// The reason code of the error.
+	ErrorCode     string `protobuf:"bytes,7,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9956,6 +9983,13 @@ func (x *SyncGroupResponse) GetOutdatedCauses() map[string]string {
 func (x *SyncGroupResponse) GetRolloutId() string {
 	if x != nil {
 		return x.RolloutId
+	}
+	return ""
+}
+
+func (x *SyncGroupResponse) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
 	}
 	return ""
 }
@@ -10146,7 +10180,9 @@ type Rollout struct {
 	// The caller may abort and roll back the rollout. Only ListRollouts sets this field and the next one.
 	CanManage bool `protobuf:"varint,20,opt,name=can_manage,json=canManage,proto3" json:"can_manage,omitempty"`
 	// The group no longer exists.
-	GroupDeleted  bool `protobuf:"varint,21,opt,name=group_deleted,json=groupDeleted,proto3" json:"group_deleted,omitempty"`
+	GroupDeleted bool `protobuf:"varint,21,opt,name=group_deleted,json=groupDeleted,proto3" json:"group_deleted,omitempty"`
+	// Why the rollout has its state, such as "Paused" or "MembersFailed".
+	ReasonCode    string `protobuf:"bytes,22,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10312,6 +10348,13 @@ func (x *Rollout) GetGroupDeleted() bool {
 		return x.GroupDeleted
 	}
 	return false
+}
+
+func (x *Rollout) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
 }
 
 // Diff lists differences in many clusters. Clusters with the same differences share an entry. It never has the values
@@ -11044,9 +11087,12 @@ type Group struct {
 	// The caller may sync, edit and delete the group, and check it for drift.
 	CanManage bool `protobuf:"varint,13,opt,name=can_manage,json=canManage,proto3" json:"can_manage,omitempty"`
 	// The group's freeze, such as "frozen until 12:00 by ada: reason". Empty if the group is not frozen.
-	Freeze        string `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Freeze string `protobuf:"bytes,14,opt,name=freeze,proto3" json:"freeze,omitempty"`
+	// The reason codes of problem and wave_problem.
+	ProblemCode     string `protobuf:"bytes,15,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	WaveProblemCode string `protobuf:"bytes,16,opt,name=wave_problem_code,json=waveProblemCode,proto3" json:"wave_problem_code,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -11152,6 +11198,20 @@ func (x *Group) GetCanManage() bool {
 func (x *Group) GetFreeze() string {
 	if x != nil {
 		return x.Freeze
+	}
+	return ""
+}
+
+func (x *Group) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
+	}
+	return ""
+}
+
+func (x *Group) GetWaveProblemCode() string {
+	if x != nil {
+		return x.WaveProblemCode
 	}
 	return ""
 }
@@ -11367,6 +11427,7 @@ type SyncGroupResponse_Lacking struct {
 	Missing bool `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
 	// Why the object was not synced or is not healthy; empty if it was synced, or would be.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	ProblemCode   string `protobuf:"bytes,4,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11418,6 +11479,13 @@ func (x *SyncGroupResponse_Lacking) GetMissing() bool {
 func (x *SyncGroupResponse_Lacking) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *SyncGroupResponse_Lacking) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
 	}
 	return ""
 }
@@ -11505,7 +11573,9 @@ type Rollout_Member struct {
 	// The reason without the parts that are specific to this member, such as pod names. Empty if there are none.
 	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	// The reason is a problem that waiting is unlikely to resolve, such as a crash loop.
-	Degraded      bool `protobuf:"varint,6,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Degraded bool `protobuf:"varint,6,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	// The code of the reason, such as "CrashLoop".
+	ReasonCode    string `protobuf:"bytes,7,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11580,6 +11650,13 @@ func (x *Rollout_Member) GetDegraded() bool {
 		return x.Degraded
 	}
 	return false
+}
+
+func (x *Rollout_Member) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
 }
 
 type Diff_Resource struct {
@@ -11666,7 +11743,9 @@ type Diff_Variant struct {
 	// The number of changes that did not fit.
 	OmittedChanges uint32 `protobuf:"varint,6,opt,name=omitted_changes,json=omittedChanges,proto3" json:"omitted_changes,omitempty"`
 	// The clusters also have all changes of the resource's first variant, which the changes field does not repeat.
-	Also          bool `protobuf:"varint,7,opt,name=also,proto3" json:"also,omitempty"`
+	Also bool `protobuf:"varint,7,opt,name=also,proto3" json:"also,omitempty"`
+	// Why the action is "unknown".
+	ReasonCode    string `protobuf:"bytes,8,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11748,6 +11827,13 @@ func (x *Diff_Variant) GetAlso() bool {
 		return x.Also
 	}
 	return false
+}
+
+func (x *Diff_Variant) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
 }
 
 type Diff_Change struct {
@@ -11867,7 +11953,8 @@ type Rollback_Member struct {
 	Reason    string               `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Resources []*Rollback_Resource `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty"`
 	// Whether the member was already restored before this call of RollBackRollout.
-	FromEarlierRun bool `protobuf:"varint,5,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	FromEarlierRun bool   `protobuf:"varint,5,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	ReasonCode     string `protobuf:"bytes,6,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -11937,6 +12024,13 @@ func (x *Rollback_Member) GetFromEarlierRun() bool {
 	return false
 }
 
+func (x *Rollback_Member) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
 type Rollback_Resource struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -11947,7 +12041,8 @@ type Rollback_Resource struct {
 	State  string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Whether the resource already had this result before this call of RollBackRollout.
-	FromEarlierRun bool `protobuf:"varint,6,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	FromEarlierRun bool   `protobuf:"varint,6,opt,name=from_earlier_run,json=fromEarlierRun,proto3" json:"from_earlier_run,omitempty"`
+	ReasonCode     string `protobuf:"bytes,7,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -12024,6 +12119,13 @@ func (x *Rollback_Resource) GetFromEarlierRun() bool {
 	return false
 }
 
+func (x *Rollback_Resource) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
+	}
+	return ""
+}
+
 type Group_Last struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Such as "apply" and "shop/Deployment storefront-web".
@@ -12041,6 +12143,7 @@ type Group_Last struct {
 	Id            string `protobuf:"bytes,8,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
 	RollbackState string `protobuf:"bytes,10,opt,name=rollback_state,json=rollbackState,proto3" json:"rollback_state,omitempty"`
+	ReasonCode    string `protobuf:"bytes,11,opt,name=reason_code,json=reasonCode,proto3" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12141,6 +12244,13 @@ func (x *Group_Last) GetReason() string {
 func (x *Group_Last) GetRollbackState() string {
 	if x != nil {
 		return x.RollbackState
+	}
+	return ""
+}
+
+func (x *Group_Last) GetReasonCode() string {
+	if x != nil {
+		return x.ReasonCode
 	}
 	return ""
 }
@@ -12927,10 +13037,12 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fcircuit_breaker\x18\x01 \x01(\tR\x0ecircuitBreaker\x127\n" +
 	"\x06groups\x18\x02 \x03(\v2\x1f.fairlead.admin.v1.GroupProblemR\x06groups\x12=\n" +
 	"\brollouts\x18\x03 \x03(\v2!.fairlead.admin.v1.RolloutProblemR\brollouts\x12\x1c\n" +
-	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"<\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"]\n" +
 	"\fGroupProblem\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe7\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n" +
+	"\vreason_code\x18\x03 \x01(\tR\n" +
+	"reasonCode\"\xab\x03\n" +
 	"\x0eRolloutProblem\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -12945,7 +13057,10 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\tR\rfailedAccount\x12\x18\n" +
 	"\afailure\x18\v \x01(\tR\afailure\x12\x1a\n" +
 	"\brollback\x18\f \x01(\tR\brollback\x12\x10\n" +
-	"\x03fix\x18\r \x01(\tR\x03fix\".\n" +
+	"\x03fix\x18\r \x01(\tR\x03fix\x12\x1f\n" +
+	"\vreason_code\x18\x0e \x01(\tR\n" +
+	"reasonCode\x12!\n" +
+	"\ffailure_code\x18\x0f \x01(\tR\vfailureCode\".\n" +
 	"\x16ListGroupValuesRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x9a\x02\n" +
 	"\x17ListGroupValuesResponse\x12\x1e\n" +
@@ -12995,7 +13110,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x17\n" +
-	"\ano_wait\x18\x04 \x01(\bR\x06noWait\"\xaa\x04\n" +
+	"\ano_wait\x18\x04 \x01(\bR\x06noWait\"\xec\x04\n" +
 	"\x11SyncGroupResponse\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\rR\aobjects\x12\x1a\n" +
 	"\boutdated\x18\x02 \x03(\tR\boutdated\x12H\n" +
@@ -13003,17 +13118,20 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12a\n" +
 	"\x0foutdated_causes\x18\x05 \x03(\v28.fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntryR\x0eoutdatedCauses\x12\x1d\n" +
 	"\n" +
-	"rollout_id\x18\x06 \x01(\tR\trolloutId\x1aA\n" +
+	"rollout_id\x18\x06 \x01(\tR\trolloutId\x12\x1d\n" +
+	"\n" +
+	"error_code\x18\a \x01(\tR\terrorCode\x1aA\n" +
 	"\x13OutdatedCausesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
-	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1aU\n" +
+	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1ax\n" +
 	"\aLacking\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa3\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12!\n" +
+	"\fproblem_code\x18\x04 \x01(\tR\vproblemCode\"\xa3\x01\n" +
 	"\x13ListRolloutsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
@@ -13024,7 +13142,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\tbefore_id\x18\x06 \x01(\tR\bbeforeId\"i\n" +
 	"\x14ListRolloutsResponse\x126\n" +
 	"\brollouts\x18\x01 \x03(\v2\x1a.fairlead.admin.v1.RolloutR\brollouts\x12\x19\n" +
-	"\bhas_more\x18\x02 \x01(\bR\ahasMore\"\x83\b\n" +
+	"\bhas_more\x18\x02 \x01(\bR\ahasMore\"\xc5\b\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -13046,20 +13164,24 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\fabort_effect\x18\x13 \x01(\tR\vabortEffect\x12\x1d\n" +
 	"\n" +
 	"can_manage\x18\x14 \x01(\bR\tcanManage\x12#\n" +
-	"\rgroup_deleted\x18\x15 \x01(\bR\fgroupDeleted\x1a\xa5\x01\n" +
+	"\rgroup_deleted\x18\x15 \x01(\bR\fgroupDeleted\x12\x1f\n" +
+	"\vreason_code\x18\x16 \x01(\tR\n" +
+	"reasonCode\x1a\xa5\x01\n" +
 	"\x04Wave\x12;\n" +
 	"\amembers\x18\x01 \x03(\v2!.fairlead.admin.v1.Rollout.MemberR\amembers\x12\x17\n" +
 	"\asoak_ms\x18\x02 \x01(\rR\x06soakMs\x12 \n" +
 	"\fsoak_left_ms\x18\x03 \x01(\rR\n" +
 	"soakLeftMs\x12%\n" +
-	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1a\xa0\x01\n" +
+	"\x0emax_concurrent\x18\x04 \x01(\rR\rmaxConcurrent\x1a\xc1\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12\x1a\n" +
-	"\bdegraded\x18\x06 \x01(\bR\bdegraded\"\x89\a\n" +
+	"\bdegraded\x18\x06 \x01(\bR\bdegraded\x12\x1f\n" +
+	"\vreason_code\x18\a \x01(\tR\n" +
+	"reasonCode\"\xaa\a\n" +
 	"\x04Diff\x12#\n" +
 	"\raccount_count\x18\x01 \x01(\rR\faccountCount\x12>\n" +
 	"\tresources\x18\x02 \x03(\v2 .fairlead.admin.v1.Diff.ResourceR\tresources\x12+\n" +
@@ -13075,7 +13197,7 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12;\n" +
-	"\bvariants\x18\x04 \x03(\v2\x1f.fairlead.admin.v1.Diff.VariantR\bvariants\x1a\xed\x01\n" +
+	"\bvariants\x18\x04 \x03(\v2\x1f.fairlead.admin.v1.Diff.VariantR\bvariants\x1a\x8e\x02\n" +
 	"\aVariant\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
 	"\x04note\x18\x02 \x01(\tR\x04note\x12#\n" +
@@ -13083,7 +13205,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\baccounts\x18\x04 \x03(\tR\baccounts\x128\n" +
 	"\achanges\x18\x05 \x03(\v2\x1e.fairlead.admin.v1.Diff.ChangeR\achanges\x12'\n" +
 	"\x0fomitted_changes\x18\x06 \x01(\rR\x0eomittedChanges\x12\x12\n" +
-	"\x04also\x18\a \x01(\bR\x04also\x1a\xcf\x01\n" +
+	"\x04also\x18\a \x01(\bR\x04also\x12\x1f\n" +
+	"\vreason_code\x18\b \x01(\tR\n" +
+	"reasonCode\x1a\xcf\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12\x12\n" +
@@ -13120,29 +13244,33 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\rallow_partial\x18\x04 \x01(\bR\fallowPartial\x12\x17\n" +
 	"\ano_wait\x18\x05 \x01(\bR\x06noWait\"O\n" +
 	"\x17RollBackRolloutResponse\x124\n" +
-	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xb3\x04\n" +
+	"\arollout\x18\x01 \x01(\v2\x1a.fairlead.admin.v1.RolloutR\arollout\"\xf5\x04\n" +
 	"\bRollback\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x18\n" +
 	"\asummary\x18\x02 \x01(\tR\asummary\x12\x1c\n" +
 	"\tautomatic\x18\x03 \x01(\bR\tautomatic\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12<\n" +
 	"\amembers\x18\x05 \x03(\v2\".fairlead.admin.v1.Rollback.MemberR\amembers\x12\x1b\n" +
-	"\tnext_step\x18\x06 \x01(\tR\bnextStep\x1a\xbe\x01\n" +
+	"\tnext_step\x18\x06 \x01(\tR\bnextStep\x1a\xdf\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12B\n" +
 	"\tresources\x18\x04 \x03(\v2$.fairlead.admin.v1.Rollback.ResourceR\tresources\x12(\n" +
-	"\x10from_earlier_run\x18\x05 \x01(\bR\x0efromEarlierRun\x1a\xa8\x01\n" +
+	"\x10from_earlier_run\x18\x05 \x01(\bR\x0efromEarlierRun\x12\x1f\n" +
+	"\vreason_code\x18\x06 \x01(\tR\n" +
+	"reasonCode\x1a\xc9\x01\n" +
 	"\bResource\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12(\n" +
-	"\x10from_earlier_run\x18\x06 \x01(\bR\x0efromEarlierRun\"\x16\n" +
+	"\x10from_earlier_run\x18\x06 \x01(\bR\x0efromEarlierRun\x12\x1f\n" +
+	"\vreason_code\x18\a \x01(\tR\n" +
+	"reasonCode\"\x16\n" +
 	"\x14ReleaseGroupsRequest\"\x17\n" +
-	"\x15ReleaseGroupsResponse\"\xf8\x06\n" +
+	"\x15ReleaseGroupsResponse\"\xe8\a\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x05waves\x18\x02 \x03(\v2\x1d.fairlead.admin.v1.Group.WaveR\x05waves\x12\x18\n" +
@@ -13157,7 +13285,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x14effective_definition\x18\f \x01(\tR\x13effectiveDefinition\x12\x1d\n" +
 	"\n" +
 	"can_manage\x18\r \x01(\bR\tcanManage\x12\x16\n" +
-	"\x06freeze\x18\x0e \x01(\tR\x06freeze\x1a\xff\x02\n" +
+	"\x06freeze\x18\x0e \x01(\tR\x06freeze\x12!\n" +
+	"\fproblem_code\x18\x0f \x01(\tR\vproblemCode\x12*\n" +
+	"\x11wave_problem_code\x18\x10 \x01(\tR\x0fwaveProblemCode\x1a\xa0\x03\n" +
 	"\x04Last\x12\x12\n" +
 	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x12\n" +
@@ -13169,7 +13299,9 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\x02id\x18\b \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x12%\n" +
 	"\x0erollback_state\x18\n" +
-	" \x01(\tR\rrollbackState\x1a;\n" +
+	" \x01(\tR\rrollbackState\x12\x1f\n" +
+	"\vreason_code\x18\v \x01(\tR\n" +
+	"reasonCode\x1a;\n" +
 	"\rAccountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +
