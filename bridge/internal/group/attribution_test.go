@@ -59,7 +59,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 			return err
 		}},
 		"sync": {"shops", func(ctx context.Context, g *Groups) error {
-			_, err := g.Syncer.Sync(ctx, nil, "shops", nil, false)
+			_, err := g.Syncer.Sync(ctx, allVisible, "shops", nil, false)
 			return err
 		}},
 	} {

@@ -193,7 +193,7 @@ func TestStates_ReportMissingCommonRole(t *testing.T) {
 		w := newFixture(3)
 		w.setPermissions(0, "ops", "eu")
 		w.setPermissions(1, c.read, c.write)
-		preview, err := w.groups().Inspector.PreviewDefinition(nil, &w.specs[0])
+		preview, err := w.groups().Inspector.PreviewDefinition(allVisible, &w.specs[0])
 		must.NoError(t, err)
 		for _, got := range []string{w.groups().Inspector.States()[0].WaveProblem.Reason, preview.WaveProblem.Reason} {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {

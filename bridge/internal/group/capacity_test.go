@@ -235,7 +235,7 @@ func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
 				}
 				return nil, "", nil
 			}
-			result, err := g.Syncer.Sync(t.Context(), nil, "shops", nil, false)
+			result, err := g.Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
 			expectText(t, fmt.Sprint(result.OutdatedKeys, " ", err), want)
 			w.expect(t, webKey, "1 1 2 -", imageField)
 			time.Sleep(busyFor)

@@ -38,7 +38,7 @@ func TestDrift_NamesCauseOfOutdatedState(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			c.change(t, w)
-			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
+			report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 			must.NoError(t, err)
 			expectText(t, strings.Join(report.Summary(), "\n"), c.want)
 		})

@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -93,6 +94,8 @@ func runWithFixture(t *testing.T, name string, test func(t *testing.T, w *fixtur
 	t.Helper()
 	t.Run(name, func(t *testing.T) { withFixture(t, test) })
 }
+
+var allVisible = identity.FullVisibility()
 
 var errCrashed = errors.New("the bridge has crashed")
 

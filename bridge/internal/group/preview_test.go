@@ -109,7 +109,7 @@ func TestDrift_ReportsUncheckedResourcesAndSkipsOldVersions(t *testing.T) {
 		}
 		w.setConnected("shop-01", false)
 		w.dryRuns = nil
-		report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
+		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 		must.NoError(t, err)
 		expectSummary(t, report,
 			"replicaset/n/api-v001: 1 cluster: unknown [cannot get replicasets] (shop-00); 1 cluster: unchanged (shop-02)",
@@ -127,7 +127,7 @@ func TestDrift_ExplainsChangedValues(t *testing.T) {
 		w.accounts[1].Labels, w.accounts[2].Labels = w.accounts[0].Labels, w.accounts[0].Labels
 		w.mustRollOut(t, deployStage(applyWeb("web:((fairlead.labels.tag))")))
 		w.accounts[2].Labels = map[string]string{"tag": "2"}
-		report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
+		report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 		must.NoError(t, err)
 		expectSummary(t, report, "deployment/n/web: 2 clusters: unchanged; "+
 			"1 cluster: template.image 2 → 1 [deployed with other values than the group has now] (shop-02)")
@@ -238,7 +238,7 @@ func TestDrift_ReportsResourcesWithoutStoredManifest(t *testing.T) {
 		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyCommand(configMap("a", "1"))))
 			c.deploy(t, w)
-			report, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
+			report, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 			must.NoError(t, err)
 			if expectText(t, strings.Join(report.Summary(), "\n"), c.want); !report.Incomplete {
 				t.Error("the report is complete")

@@ -22,7 +22,7 @@ func TestRollBack_IsIncompleteIfAdoptedPodsWereReplaced(t *testing.T) {
 
 			w.addObject("ReplicaSet", "web-h", webKey)
 			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: true}), "would be incomplete: 2 of 3")
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", restore.RollbackOptions{})
+			status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops", restore.RollbackOptions{})
 			must.NoError(t, err)
 			expectText(t, status.Rollback.Message(), "rollback incomplete: 2 of 3",
 				"it may still run the rollout's version")

@@ -23,10 +23,10 @@ func TestRollBack_AdvisesDeployForMissingState(t *testing.T) {
 			}
 			expectText(t, w.rollBack(t, restore.RollbackOptions{}), advice, "--allow-partial")
 
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops",
+			status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
 				restore.RollbackOptions{AllowPartial: true})
 			must.NoError(t, err)
-			drift, err := w.groups().Comparer.Drift(t.Context(), nil, "shops", nil)
+			drift, err := w.groups().Comparer.Drift(t.Context(), allVisible, "shops", nil)
 			must.NoError(t, err)
 			nextStep := status.Rollback.NextStep(rollback.Command("shops", second.id))
 			for _, got := range []string{nextStep, w.rollBack(t, restore.RollbackOptions{})} {

@@ -16,7 +16,7 @@ func TestRollBack_ReportsStartAfterCallerDisconnects(t *testing.T) {
 		g, result := w.groups(), make(chan error, 1)
 		ctx, disconnect := context.WithCancel(t.Context())
 		go func() {
-			_, err := g.Restorer.RollBack(ctx, nil, "shops", restore.RollbackOptions{NoWait: true})
+			_, err := g.Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{NoWait: true})
 			result <- err
 		}()
 		synctest.Wait() // The request waits for the job runner.

@@ -121,7 +121,7 @@ func TestRollBack_ListsEveryDeletion(t *testing.T) {
 		w.deployWithPod(t)
 		for _, dryRun := range []bool{true, false} {
 			w.expectCanaryObjects(t, webKey, replicaSetKey, webPodKey)
-			status, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops",
+			status, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
 				restore.RollbackOptions{DryRun: dryRun})
 			must.NoError(t, err)
 			results := ""
@@ -270,7 +270,7 @@ func TestRollBack_DeletesDependentsAfterCrashAtEveryCall(t *testing.T) {
 			bridge, ctx := w.newCrashableBridge(t)
 			bridge.crashAfter = call
 			// The call fails if the bridge crashes.
-			_, _ = bridge.groups().Restorer.RollBack(ctx, nil, "shops", restore.RollbackOptions{})
+			_, _ = bridge.groups().Restorer.RollBack(ctx, allVisible, "shops", restore.RollbackOptions{})
 			w.runRollbacks(t, 10*time.Minute)
 			w.withLock(func() { crashed = bridge.dead })
 			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")

@@ -309,7 +309,7 @@ func TestRollBack_DoesNotStartWaitingWriteAfterFreeze(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil, "", nil
 		}
-		_, err := g.Restorer.RollBack(t.Context(), nil, "shops", restore.RollbackOptions{})
+		_, err := g.Restorer.RollBack(t.Context(), allVisible, "shops", restore.RollbackOptions{})
 		must.NoError(t, err)
 		others.Wait()
 		w.expect(t, webKey, "2 1 1", imageField)

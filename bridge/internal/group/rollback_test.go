@@ -27,7 +27,8 @@ const settingsKey = "configmap/n/settings"
 func (w *fixture) rollBack(t *testing.T, opts restore.RollbackOptions) string {
 	t.Helper()
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
-	status, err := w.groups().Restorer.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), nil, "shops",
+	status, err := w.groups().Restorer.RollBack(call.WithCaller(t.Context(), call.Caller{User: "bob"}), allVisible,
+		"shops",
 		opts)
 	if err != nil {
 		return "error: " + err.Error()
@@ -332,8 +333,8 @@ func TestAutoRollback_RetryAppliesPatchOnce(t *testing.T) {
 
 func TestRollBack_RejectsMissingState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		if _, err := w.groups().Restorer.RollBack(t.Context(), nil, "shops", restore.RollbackOptions{}); !errors.Is(err,
-			journal.ErrNoRollout) {
+		if _, err := w.groups().Restorer.RollBack(t.Context(), allVisible, "shops",
+			restore.RollbackOptions{}); !errors.Is(err, journal.ErrNoRollout) {
 			t.Errorf("got %v, want ErrNoRollout", err)
 		}
 		first, second := deployStage(applyWeb("1")), deployStage(applyWeb("2"))

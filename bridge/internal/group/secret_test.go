@@ -115,7 +115,7 @@ func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
 			return serverError("Forbidden", "a webhook denied "+secretValue), "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
 			if text := fmt.Sprint(result); err != nil || strings.Contains(text, secretValue) ||
 				!strings.Contains(text, "Forbidden") {
 				t.Errorf("dry run %t: %s, %v", dryRun, text, err)

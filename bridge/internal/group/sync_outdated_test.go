@@ -14,7 +14,7 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 		w.kubectl("shop-01", applyWeb("hotfix"))
 		w.rollBack(t, restore.RollbackOptions{})
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
 			must.NoError(t, err)
 			if len(result.OutdatedKeys) != 1 {
 				t.Fatalf("got the outdated keys %q, want one", result.OutdatedKeys)

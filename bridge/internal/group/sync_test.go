@@ -27,7 +27,7 @@ func applyConfigMapOp(name, value string) *linkv1.Operation {
 func (w *fixture) sync(t *testing.T) syncer.Result {
 	t.Helper()
 	w.withLock(func() { w.changed = nil })
-	result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, false)
+	result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
 	must.NoError(t, err)
 	return result
 }
@@ -62,7 +62,7 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 				ProblemCode: reasoncode.Disconnected, Problem: "its agent is not connected"}}},
 		}}
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
 			expectText(t, result.OutdatedCauses["configmap/n/d"], "(patch) changed it without a manifest")
 			want.OutdatedCauses = map[string]string{"configmap/n/d": result.OutdatedCauses["configmap/n/d"]}
 			if diff := cmp.Diff(want, result); diff != "" || err != nil || dryRun && len(w.changed) > 0 {
@@ -74,7 +74,7 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		}
 		w.expect(t, webKey, "4 4 4", replicasField)
 		w.expect(t, "configmap/n/b", "2 2 2", dataField)
-		result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", []string{"shop-01"}, true)
+		result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", []string{"shop-01"}, true)
 		if len(result.Accounts) != 1 || err != nil {
 			t.Errorf("%+v, %v", result, err)
 		}
@@ -82,8 +82,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 			group, account string
 			want           error
 		}{{"x", "shop-01", registry.ErrNoGroup}, {"shops", "x", registry.ErrNoMember}} {
-			if _, err := w.groups().Syncer.Sync(t.Context(), nil, c.group, []string{c.account}, true); !errors.Is(err,
-				c.want) {
+			if _, err := w.groups().Syncer.Sync(t.Context(), allVisible, c.group, []string{c.account},
+				true); !errors.Is(err, c.want) {
 				t.Error(err)
 			}
 		}
@@ -207,7 +207,7 @@ func TestSync_YieldsToNewerDeploy(t *testing.T) {
 		w.setBehavior("shop-03", crashingImage)
 		synced := make(chan syncer.Result, 1)
 		go func() {
-			result, _ := w.groups().Syncer.Sync(t.Context(), nil, "shops", nil, false)
+			result, _ := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
 			synced <- result
 		}()
 		time.Sleep(10 * time.Second)
@@ -230,7 +230,8 @@ func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		_, err := w.groups().Syncer.Sync(call.WithCaller(t.Context(), call.Caller{User: "grace"}), nil, "shops", nil,
+		_, err := w.groups().Syncer.Sync(call.WithCaller(t.Context(), call.Caller{User: "grace"}), allVisible,
+			"shops", nil,
 			false)
 		must.NoError(t, err)
 		w.expect(t, webKey, "4 4 4 4", replicasField)

@@ -138,7 +138,7 @@ func TestSync_KeepsWaveSettingsWithoutCanary(t *testing.T) {
 		canary := chosenWave("shop-00")
 		canary.Soak = 10 * time.Minute
 		w.specs[0].Waves = []groupspec.Wave{canary, {Share: 1, Soak: time.Minute}}
-		result, err := w.groups().Syncer.Sync(t.Context(), nil, "shops", []string{"shop-03"}, false)
+		result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", []string{"shop-03"}, false)
 		must.NoError(t, err)
 		expectText(t, result.Error, "")
 		status := w.newestRollout(t)

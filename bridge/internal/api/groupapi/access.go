@@ -22,7 +22,7 @@ func (g *GroupsHandler) Authorize(ctx context.Context, name string) error {
 		return nil
 	}
 	spec, found := g.Registry.Find(name)
-	if !found || !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
+	if !found || !g.Groups.Directory.IsVisible(admin.VisibilityFromContext(ctx), &spec) {
 		return apierror.NotFound(reasoncode.GroupNotFound, fmt.Errorf("group %q not found", name))
 	}
 	return newGroupAuthorizer(ctx)(spec)

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -26,7 +27,7 @@ func (g *GroupsHandler) PreviewGroup(ctx context.Context,
 	if err != nil {
 		return nil, toConnectError(err)
 	}
-	preview, err := g.Groups.Inspector.PreviewDefinition(visibilityOf(ctx), &change.Spec)
+	preview, err := g.Groups.Inspector.PreviewDefinition(admin.VisibilityFromContext(ctx), &change.Spec)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -43,7 +44,7 @@ func (g *GroupsHandler) GetGroupDefinition(
 ) (*connect.Response[adminv1.GetGroupDefinitionResponse], error) {
 	spec, row, err := g.Registry.Load(ctx, r.Msg.GetName())
 	exists := err == nil || errors.Is(err, registry.ErrUnreadableDefinition)
-	if exists && !g.Groups.Directory.IsVisible(visibilityOf(ctx), &spec) {
+	if exists && !g.Groups.Directory.IsVisible(admin.VisibilityFromContext(ctx), &spec) {
 		err = fmt.Errorf("group %q: %w", r.Msg.GetName(), registry.ErrNoDynamicGroup)
 	}
 	if err != nil {

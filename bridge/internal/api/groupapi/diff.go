@@ -51,7 +51,8 @@ func (g *GroupsHandler) GetGroupDrift(ctx context.Context,
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
 		return nil, err
 	}
-	report, err := g.Groups.Comparer.Drift(withCaller(ctx), visibilityOf(ctx), r.Msg.GetGroup(), r.Msg.GetAccounts())
+	report, err := g.Groups.Comparer.Drift(withCaller(ctx), admin.VisibilityFromContext(ctx), r.Msg.GetGroup(),
+		r.Msg.GetAccounts())
 	if err != nil {
 		return nil, comparisonError(err)
 	}

@@ -105,10 +105,11 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	case m.GetNoWait() && m.GetDryRun():
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no_wait cannot be combined with dry_run"))
 	case m.GetNoWait():
-		rolloutID, result, err = g.Groups.Syncer.Start(ctx, visibilityOf(ctx), m.GetGroup(), m.GetAccounts(),
-			caller.Invalidated)
+		rolloutID, result, err = g.Groups.Syncer.Start(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
+			m.GetAccounts(), caller.Invalidated)
 	default:
-		result, err = g.Groups.Syncer.Sync(ctx, visibilityOf(ctx), m.GetGroup(), m.GetAccounts(), m.GetDryRun())
+		result, err = g.Groups.Syncer.Sync(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(), m.GetAccounts(),
+			m.GetDryRun())
 	}
 	switch {
 	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):

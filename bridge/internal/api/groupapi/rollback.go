@@ -5,6 +5,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
@@ -19,7 +20,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		return nil, err
 	}
 	ctx = withCaller(ctx)
-	status, err := g.Groups.Restorer.RollBack(ctx, visibilityOf(ctx), m.GetGroup(),
+	status, err := g.Groups.Restorer.RollBack(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
 		restore.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
 			NoWait: m.GetNoWait()})
 	if err != nil {

@@ -34,7 +34,7 @@ func (g *GroupsHandler) ListRollouts(ctx context.Context,
 	if err := validateListRollouts(m); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	list, hasMore, err := g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx), rolloutstatus.Query{
+	list, hasMore, err := g.Groups.Statuses.ListRollouts(ctx, admin.VisibilityFromContext(ctx), rolloutstatus.Query{
 		Group: m.GetGroup(), AllGroups: m.GetAllGroups(), ID: m.GetId(), State: m.GetState(), BeforeID: m.GetBeforeId(),
 		Limit: int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit), maxRollouts)),
 	})
@@ -125,8 +125,8 @@ func rolloutError(err error) error {
 // lastRollout returns the newest visible rollout of a group, or nil if there is none.
 func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Statuses.Rollouts(ctx, name, "", 1)
-	if len(list) > 0 && !registry.CanViewMembers(visibilityOf(ctx), list[0].Members) {
-		list, _, err = g.Groups.Statuses.ListRollouts(ctx, visibilityOf(ctx),
+	if len(list) > 0 && !registry.CanViewMembers(admin.VisibilityFromContext(ctx), list[0].Members) {
+		list, _, err = g.Groups.Statuses.ListRollouts(ctx, admin.VisibilityFromContext(ctx),
 			rolloutstatus.Query{Group: name, Limit: 1})
 	}
 	for _, s := range list {

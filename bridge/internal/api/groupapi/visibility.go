@@ -9,14 +9,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 )
 
-// visibilityOf returns the accounts that the caller of the admin API can see.
-func visibilityOf(ctx context.Context) registry.Visibility {
-	if visibility := admin.VisibilityFromContext(ctx); visibility.IsLimited() {
-		return visibility.Includes
-	}
-	return nil
-}
-
 // visibleGroups returns true for the name of each existing group that the caller can see.
 func visibleGroups(ctx context.Context, groups *group.Groups) map[string]bool {
 	return groups.Directory.Visibilities(admin.VisibilityFromContext(ctx).Includes)

@@ -91,7 +91,7 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 	}
 	var visible []store.RolloutSummary
 	for _, r := range halted {
-		switch _, _, err := groups.Statuses.ListRollouts(ctx, visibilityOf(ctx),
+		switch _, _, err := groups.Statuses.ListRollouts(ctx, admin.VisibilityFromContext(ctx),
 			rolloutstatus.Query{AllGroups: true, ID: r.ID}); {
 		case err == nil:
 			visible = append(visible, r)

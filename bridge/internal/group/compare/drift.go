@@ -42,7 +42,7 @@ type deployedObject struct {
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If
 // accounts is empty, it checks all members. The report has confidential values (diff.Privileged).
-func (cr *Comparer) Drift(ctx context.Context, canView registry.Visibility, name string,
+func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name string,
 	accounts []string) (*diff.Report, error) {
 	spec, members, err := cr.Directory.RequireMembers(name, accounts)
 	if err != nil {
@@ -59,7 +59,7 @@ func (cr *Comparer) Drift(ctx context.Context, canView registry.Visibility, name
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
 	defer done()
-	objects, err := cr.loadDeployedObjects(ctx, canView, spec)
+	objects, err := cr.loadDeployedObjects(ctx, visible, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
@@ -75,7 +75,7 @@ func (cr *Comparer) Drift(ctx context.Context, canView registry.Visibility, name
 
 // loadDeployedObjects returns the objects of a group's desired state. Of a versioned object, it returns only the
 // version that was deployed last, because Spinnaker disables and deletes the other versions.
-func (cr *Comparer) loadDeployedObjects(ctx context.Context, canView registry.Visibility,
+func (cr *Comparer) loadDeployedObjects(ctx context.Context, visible registry.Visibility,
 	spec *groupspec.Spec) ([]deployedObject, error) {
 	queryCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
@@ -108,7 +108,7 @@ func (cr *Comparer) loadDeployedObjects(ctx context.Context, canView registry.Vi
 		}
 		objects = append(objects, o)
 	}
-	causes := cr.DesiredState.ExplainOutdated(ctx, canView, spec.Name, outdatedKeys)
+	causes := cr.DesiredState.ExplainOutdated(ctx, visible, spec.Name, outdatedKeys)
 	for i, o := range objects {
 		if slices.Contains(outdatedKeys, o.Key) {
 			objects[i].problem = cmp.Or(causes[o.Key], desired.UnknownOutdatedCause)

@@ -20,16 +20,16 @@ const UnknownOutdatedCause = "the stored state is outdated because of a patch, a
 
 // ExplainOutdated returns the cause for each key that a recent rollout of the group explains. If the journal cannot be
 // read, it logs the error and returns the causes that it has, because the other objects can still be checked or synced.
-func (s *State) ExplainOutdated(ctx context.Context, canView registry.Visibility, group string,
+func (s *State) ExplainOutdated(ctx context.Context, visible registry.Visibility, group string,
 	keys []string) map[string]string {
-	causes, err := s.findOutdatedCauses(ctx, canView, group, keys)
+	causes, err := s.findOutdatedCauses(ctx, visible, group, keys)
 	if err != nil {
 		s.Log.Warn("cannot find out why resources are outdated", "group", group, "error", err)
 	}
 	return causes
 }
 
-func (s *State) findOutdatedCauses(ctx context.Context, canView registry.Visibility, group string,
+func (s *State) findOutdatedCauses(ctx context.Context, visible registry.Visibility, group string,
 	keys []string) (map[string]string, error) {
 	causes := map[string]string{}
 	if len(keys) == 0 {
@@ -50,7 +50,7 @@ func (s *State) findOutdatedCauses(ctx context.Context, canView registry.Visibil
 		if err != nil {
 			return causes, err
 		}
-		if r == nil || !r.Detail.ObjectsMarkedOutdated || !registry.CanViewMembers(canView, r.State.Members) {
+		if r == nil || !r.Detail.ObjectsMarkedOutdated || !registry.CanViewMembers(visible, r.State.Members) {
 			continue
 		}
 		cause := outdatedCause(r, rollbacks[r.Row.ID])

@@ -19,7 +19,7 @@ type DefinitionPreview struct {
 }
 
 // PreviewDefinition compares a spec with the current group of the same name, if there is one.
-func (in Inspector) PreviewDefinition(canView Visibility, spec *groupspec.Spec) (DefinitionPreview, error) {
+func (in Inspector) PreviewDefinition(visible Visibility, spec *groupspec.Spec) (DefinitionPreview, error) {
 	all, complete := in.Directory.Accounts.List()
 	if !complete {
 		return DefinitionPreview{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", spec.Name)
@@ -39,7 +39,7 @@ func (in Inspector) PreviewDefinition(canView Visibility, spec *groupspec.Spec) 
 	}
 	slices.Sort(p.Added)
 	slices.Sort(p.Removed)
-	names := slices.DeleteFunc(AccountNames(all), func(name string) bool { return canView != nil && !canView(name) })
+	names := slices.DeleteFunc(AccountNames(all), func(name string) bool { return !visible.Includes(name) })
 	p.Warnings = slices.Concat(unmatchedPatterns("pattern", spec.Accounts, names),
 		unmatchedPatterns("excluded pattern", spec.Except, names), spec.WaveWarnings(), in.valueWarnings(spec))
 	return p, nil

@@ -12,8 +12,12 @@ import (
 // This file hides groups and rollouts from the users of the admin API who see only some accounts. Each is shown whole
 // or not at all, because its reasons, diffs and counts describe all of its members.
 
-// Visibility reports whether a user sees an account. It is nil for a user who sees all accounts.
-type Visibility func(account string) bool
+// Visibility is the set of accounts that a user sees.
+type Visibility interface {
+	// IsLimited is false for a user who sees all accounts.
+	IsLimited() bool
+	Includes(account string) bool
+}
 
 // Visibilities reports for each group whether it is visible to a user who sees the accounts that canView accepts.
 func (d *Directory) Visibilities(canView func(account string) bool) map[string]bool {
@@ -26,12 +30,12 @@ func (d *Directory) Visibilities(canView func(account string) bool) map[string]b
 }
 
 // IsVisible reports whether the caller can see a group with the given definition.
-func (d *Directory) IsVisible(canView Visibility, spec *groupspec.Spec) bool {
-	if canView == nil {
+func (d *Directory) IsVisible(visible Visibility, spec *groupspec.Spec) bool {
+	if !visible.IsLimited() {
 		return true
 	}
 	all, _ := d.Accounts.List()
-	return isGroupVisible(spec, all, canView)
+	return isGroupVisible(spec, all, visible.Includes)
 }
 
 // isGroupVisible reports whether the user's patterns cover a group, or the group has members and neither selects nor
@@ -64,18 +68,18 @@ func isGroupVisible(spec *groupspec.Spec, all []call.Account, canView func(strin
 
 // CanViewMembers reports whether the caller sees every account that a rollout included. The group's current members
 // can differ.
-func CanViewMembers(canView Visibility, members []rollout.Member) bool {
-	return canView == nil ||
-		len(members) > 0 && !slices.ContainsFunc(members, func(m rollout.Member) bool { return !canView(m.Name) })
+func CanViewMembers(visible Visibility, members []rollout.Member) bool {
+	return !visible.IsLimited() || len(members) > 0 &&
+		!slices.ContainsFunc(members, func(m rollout.Member) bool { return !visible.Includes(m.Name) })
 }
 
 // VisibleGroups returns the groups whose rollouts the caller can see, or nil if the caller sees everything.
-func (d *Directory) VisibleGroups(canView Visibility) *store.AccountSet {
-	if canView == nil {
+func (d *Directory) VisibleGroups(visible Visibility) *store.AccountSet {
+	if !visible.IsLimited() {
 		return nil
 	}
 	set := &store.AccountSet{}
-	for name, isVisible := range d.Visibilities(canView) {
+	for name, isVisible := range d.Visibilities(visible.Includes) {
 		if isVisible {
 			set.Names = append(set.Names, name)
 		}

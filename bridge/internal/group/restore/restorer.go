@@ -89,7 +89,7 @@ type rollbackRequest struct {
 
 // RollBack returns the members that a rollout changed to their previous state, and waits for the result. If ctx ends
 // first, any bridge resumes the rollback.
-func (rs *Restorer) RollBack(ctx context.Context, canView registry.Visibility, group string,
+func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, group string,
 	opts RollbackOptions) (rolloutstatus.Status, error) {
 	if !rs.Directory.IsComplete() {
 		return rolloutstatus.Status{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", group)
@@ -97,7 +97,7 @@ func (rs *Restorer) RollBack(ctx context.Context, canView registry.Visibility, g
 	if rs.Directory.FindSpec(group) == nil {
 		return rolloutstatus.Status{}, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
 	}
-	target, err := rs.findRollbackTarget(ctx, canView, group, opts.RolloutID)
+	target, err := rs.findRollbackTarget(ctx, visible, group, opts.RolloutID)
 	if err != nil {
 		return rolloutstatus.Status{}, err
 	}

@@ -19,12 +19,12 @@ func rejectRollback(r *journal.Record, reason string) error {
 
 // findRollbackTarget returns the rollout with the given ID, or else the group's newest rollout that changed something.
 // That rollout may already be rolled back, so that repeating a rollback never goes further back.
-func (rs *Restorer) findRollbackTarget(ctx context.Context, canView registry.Visibility, group,
+func (rs *Restorer) findRollbackTarget(ctx context.Context, visible registry.Visibility, group,
 	id string) (*journal.Record, error) {
 	if id != "" {
 		r, err := rs.Journal.FindRecord(ctx, id)
 		if err == nil && (r == nil || r.Row.Group != group || r.Row.Verb == store.RollbackVerb ||
-			!registry.CanViewMembers(canView, r.State.Members)) {
+			!registry.CanViewMembers(visible, r.State.Members)) {
 			err = fmt.Errorf("group %q has %w %q; rollouts expire after 7 days", group, journal.ErrNoRollout, id)
 		}
 		return r, err
@@ -41,7 +41,7 @@ func (rs *Restorer) findRollbackTarget(ctx context.Context, canView registry.Vis
 		}
 		if r, err := rs.Journal.FindRecord(ctx, row.ID); err != nil || r != nil &&
 			(r.IsRunning() || r.ChangedAnything()) {
-			if err == nil && !registry.CanViewMembers(canView, r.State.Members) {
+			if err == nil && !registry.CanViewMembers(visible, r.State.Members) {
 				return nil, fmt.Errorf("the last rollout of group %q included accounts that you cannot see; "+
 					"ask an operator to roll it back; %w", group, ErrCannotRollBack)
 			}

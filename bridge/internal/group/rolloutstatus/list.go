@@ -29,15 +29,15 @@ type Query struct {
 }
 
 // ListRollouts returns the rollouts that match a query, newest first, and reports whether older rollouts match too.
-func (s *Reader) ListRollouts(ctx context.Context, canView registry.Visibility,
+func (s *Reader) ListRollouts(ctx context.Context, visible registry.Visibility,
 	q Query) (list []Status, hasMore bool, err error) {
-	if spec := s.Directory.FindSpec(q.Group); !q.AllGroups && (spec == nil || !s.Directory.IsVisible(canView, spec)) {
+	if spec := s.Directory.FindSpec(q.Group); !q.AllGroups && (spec == nil || !s.Directory.IsVisible(visible, spec)) {
 		return nil, false, fmt.Errorf("group %q: %w", q.Group, registry.ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	if q.ID != "" {
-		row, err := s.requireRolloutRow(ctx, canView, q.Group, q.ID)
+		row, err := s.requireRolloutRow(ctx, visible, q.Group, q.ID)
 		if err != nil {
 			return nil, false, err
 		}
@@ -46,11 +46,11 @@ func (s *Reader) ListRollouts(ctx context.Context, canView registry.Visibility,
 	}
 	filter := store.RolloutFilter{Group: q.Group, State: q.State}
 	if q.BeforeID != "" {
-		if filter.Before, err = s.requireRolloutRow(ctx, canView, "", q.BeforeID); err != nil {
+		if filter.Before, err = s.requireRolloutRow(ctx, visible, "", q.BeforeID); err != nil {
 			return nil, false, err
 		}
 	}
-	rows, err := s.listVisibleRollouts(ctx, canView, filter, q.Limit+1)
+	rows, err := s.listVisibleRollouts(ctx, visible, filter, q.Limit+1)
 	if err != nil {
 		return nil, false, err
 	}
@@ -60,13 +60,13 @@ func (s *Reader) ListRollouts(ctx context.Context, canView registry.Visibility,
 
 // requireRolloutRow returns the rollout with the given ID, or journal.ErrNoRollout. If group is empty, any group
 // matches.
-func (s *Reader) requireRolloutRow(ctx context.Context, canView registry.Visibility, group,
+func (s *Reader) requireRolloutRow(ctx context.Context, visible registry.Visibility, group,
 	id string) (*store.Rollout, error) {
 	switch rows, err := s.findRolloutRow(ctx, id); {
 	case err != nil:
 		return nil, err
 	case len(rows) == 1 && rows[0].Verb != store.RollbackVerb && (group == "" || rows[0].Group == group) &&
-		s.isRolloutVisible(ctx, canView, rows[0]):
+		s.isRolloutVisible(ctx, visible, rows[0]):
 		return &rows[0], nil
 	case group != "":
 		return nil, fmt.Errorf("group %q has %w %q", group, journal.ErrNoRollout, id)
@@ -75,30 +75,30 @@ func (s *Reader) requireRolloutRow(ctx context.Context, canView registry.Visibil
 }
 
 // isRolloutVisible reports whether the caller can see a rollout's group and members.
-func (s *Reader) isRolloutVisible(ctx context.Context, canView registry.Visibility, row store.Rollout) bool {
-	if canView == nil {
+func (s *Reader) isRolloutVisible(ctx context.Context, visible registry.Visibility, row store.Rollout) bool {
+	if !visible.IsLimited() {
 		return true
 	}
 	spec := s.Directory.FindSpec(row.Group)
-	if spec == nil || !s.Directory.IsVisible(canView, spec) {
+	if spec == nil || !s.Directory.IsVisible(visible, spec) {
 		return false
 	}
 	row.EncryptedDetail = nil
 	r, err := s.Journal.DecodeRecord(ctx, row)
-	return err == nil && registry.CanViewMembers(canView, r.State.Members)
+	return err == nil && registry.CanViewMembers(visible, r.State.Members)
 }
 
 // listVisibleRollouts is like HistoryStore.RolloutHistory, but skips the rollouts that the caller cannot see.
-func (s *Reader) listVisibleRollouts(ctx context.Context, canView registry.Visibility, filter store.RolloutFilter,
+func (s *Reader) listVisibleRollouts(ctx context.Context, visible registry.Visibility, filter store.RolloutFilter,
 	limit int) (list []store.Rollout, err error) {
-	filter.Groups = s.Directory.VisibleGroups(canView)
+	filter.Groups = s.Directory.VisibleGroups(visible)
 	for {
 		rows, err := s.History.RolloutHistory(ctx, filter, limit)
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
-			if filter.Before = &row; s.isRolloutVisible(ctx, canView, row) {
+			if filter.Before = &row; s.isRolloutVisible(ctx, visible, row) {
 				list = append(list, row)
 			}
 		}

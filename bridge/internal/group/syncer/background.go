@@ -22,7 +22,7 @@ type syncReply struct {
 
 // Start starts a sync, and returns the ID of its rollout once the rollout is in the journal. If the sync ends without
 // a rollout, Start returns its result instead. The sync continues after ctx is done, and stops if revoked is closed.
-func (sy *Syncer) Start(ctx context.Context, canView registry.Visibility, name string, accounts []string,
+func (sy *Syncer) Start(ctx context.Context, visible registry.Visibility, name string, accounts []string,
 	revoked <-chan struct{}) (rolloutID string, result Result, err error) {
 	replies := make(chan syncReply, 1)
 	var once sync.Once
@@ -40,7 +40,7 @@ func (sy *Syncer) Start(ctx context.Context, canView registry.Visibility, name s
 			}
 			cancel()
 		})
-		res, err := sy.sync(syncCtx, canView, name, accounts, false,
+		res, err := sy.sync(syncCtx, visible, name, accounts, false,
 			func(id string) { reply(syncReply{rolloutID: id}) })
 		if err != nil {
 			sy.Log.Warn("a background sync failed", "group", name, "error", err.Error())

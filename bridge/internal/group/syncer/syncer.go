@@ -64,13 +64,13 @@ type OutOfSyncObject struct {
 
 // Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
 // members. If dryRun is true, it only validates the changes with a server-side dry run.
-func (sy *Syncer) Sync(ctx context.Context, canView registry.Visibility, name string, accounts []string,
+func (sy *Syncer) Sync(ctx context.Context, visible registry.Visibility, name string, accounts []string,
 	dryRun bool) (Result, error) {
-	return sy.sync(ctx, canView, name, accounts, dryRun, func(string) {})
+	return sy.sync(ctx, visible, name, accounts, dryRun, func(string) {})
 }
 
 // sync implements Sync. It calls onStarted once its rollout is in the journal.
-func (sy *Syncer) sync(ctx context.Context, canView registry.Visibility, name string, accounts []string, dryRun bool,
+func (sy *Syncer) sync(ctx context.Context, visible registry.Visibility, name string, accounts []string, dryRun bool,
 	onStarted func(rolloutID string)) (Result, error) {
 	spec, members, err := sy.Directory.RequireMembers(name, accounts)
 	if err != nil {
@@ -86,7 +86,7 @@ func (sy *Syncer) sync(ctx context.Context, canView registry.Visibility, name st
 		return Result{}, err
 	}
 	res := Result{ObjectCount: len(s.objects) + len(s.outdatedKeys), OutdatedKeys: s.outdatedKeys,
-		OutdatedCauses: sy.DesiredState.ExplainOutdated(ctx, canView, name, s.markedKeys)}
+		OutdatedCauses: sy.DesiredState.ExplainOutdated(ctx, visible, name, s.markedKeys)}
 	for _, account := range req.Members {
 		synced, p, err := s.planMember(ctx, account, req.ID)
 		if err != nil {
