@@ -56,13 +56,13 @@ func (list *AccountPolicies) decode(r *decoder, n *yaml.Node, path string) {
 				r.decodeValue(n, fieldPath, "a log level", &p.LogLevel)
 				p.LogLevel = strings.ToLower(p.LogLevel)
 				if !validLogLevels[p.LogLevel] {
-					r.addProblem(n, "%s: invalid value %q: must be one of debug, info, warn, error", fieldPath, p.LogLevel)
+					r.addProblem(n, fieldPath, "invalid value %q: must be one of debug, info, warn, error", p.LogLevel)
 				}
 			},
 			"limits": func(fieldPath string, n *yaml.Node) { r.decodeLimits(n, fieldPath, &p.Limits) },
 			"health": func(fieldPath string, n *yaml.Node) { r.decodeAccountHealth(n, fieldPath, &p.Health) },
 		})
-		r.validateAccountPatterns(item, fieldPath, p.Accounts)
+		r.validateAccountPatterns(item, fieldPath+".accounts", p.Accounts)
 		return p
 	})
 }
@@ -74,8 +74,7 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 			if *into < 1 || *into > limit {
 				r.addProblem(
 					n,
-					"%s: invalid value %s: must be between 1 and %d; omit the setting to use the agent's default",
-					fieldPath,
+					fieldPath, "invalid value %s: must be between 1 and %d; omit the setting to use the agent's default",
 					n.Value,
 					limit,
 				)
@@ -97,11 +96,11 @@ var validLogLevels = map[string]bool{"debug": true, "info": true, "warn": true, 
 // validateAccountPatterns records a problem if the list of account name patterns is empty or has an invalid pattern.
 func (r *decoder) validateAccountPatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
-		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
+		r.addProblem(n, path, `at least one pattern is required; use "*" to match all accounts`)
 	}
 	for _, pattern := range patterns {
 		if err := accountname.ValidatePattern(pattern); err != nil {
-			r.addProblem(n, "%s.accounts: pattern %v", path, err)
+			r.addProblem(n, path, "pattern %v", err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/internal/spelling"
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
@@ -19,10 +20,13 @@ type decoder struct {
 	file     string
 	problems []error
 	sources  valueSources
+	// omittedPrefix is left out of the paths in problems.
+	omittedPrefix string
 }
 
-func (r *decoder) addProblem(node *yaml.Node, format string, args ...any) {
-	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, fmt.Errorf(format, args...)))
+func (r *decoder) addProblem(node *yaml.Node, path, format string, args ...any) {
+	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, &groupspec.FieldError{
+		Field: strings.TrimPrefix(path, r.omittedPrefix), Description: fmt.Sprintf(format, args...)}))
 }
 
 // forEachKey calls visit for each key of a YAML mapping. It passes the key's full path, normalized by canonicalize. It
@@ -31,18 +35,18 @@ func (r *decoder) forEachKey(
 	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
 	if n.Kind != yaml.MappingNode {
-		r.addProblem(n, "%s: expected a mapping", cmp.Or(path, "top level"))
+		r.addProblem(n, cmp.Or(path, "top level"), "expected a mapping")
 		return
 	}
 	keys, invalidMerge := yamltree.MappingEntries(n, strings.ToLower)
 	if invalidMerge != nil {
-		r.addProblem(invalidMerge, "%s: expected a mapping after <<", cmp.Or(path, "top level"))
+		r.addProblem(invalidMerge, cmp.Or(path, "top level"), "expected a mapping after <<")
 	}
 	seen := map[string]bool{}
 	for _, k := range keys {
 		fullPath := canonicalize(strings.TrimPrefix(path+"."+k.Key.Value, "."))
 		if seen[fullPath] {
-			r.addProblem(k.Key, "%s: duplicate setting; remove one of the entries", fullPath)
+			r.addProblem(k.Key, fullPath, "duplicate setting; remove one of the entries")
 			continue
 		}
 		seen[fullPath] = true
@@ -56,7 +60,7 @@ func (r *decoder) listItems(n *yaml.Node, path string) []*yaml.Node {
 		return nil
 	}
 	if n.Kind != yaml.SequenceNode {
-		r.addProblem(n, "%s: expected a list", path)
+		r.addProblem(n, path, "expected a list")
 		return nil
 	}
 	items := make([]*yaml.Node, len(n.Content))
@@ -103,7 +107,8 @@ func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders)
 			decode(fullPath, value)
 			return
 		}
-		r.addProblem(name, "%s: unknown setting (valid settings: %s)%s", fullPath, strings.Join(validKeys, ", "), suggestField(key, validKeys))
+		r.addProblem(name, fullPath,
+			"unknown setting (valid settings: %s)%s", strings.Join(validKeys, ", "), suggestField(key, validKeys))
 	})
 }
 
@@ -120,7 +125,7 @@ func (r *decoder) decodeValue(n *yaml.Node, path, want string, into any) {
 		return
 	}
 	if err := decodeInto(into, n); err != nil {
-		r.addProblem(n, "%s: expected %s", path, want)
+		r.addProblem(n, path, "expected %s", want)
 	}
 }
 

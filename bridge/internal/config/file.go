@@ -54,7 +54,7 @@ func (r *decoder) decodeSection(n *yaml.Node, path string) {
 			r.decodeSetting(findKey(fullPath), value)
 		case r.decodeDeprecated(name, value, fullPath):
 		default:
-			r.addProblem(name, "%s: unknown setting%s", fullPath, suggestKey(fullPath))
+			r.addProblem(name, fullPath, "unknown setting%s", suggestKey(fullPath))
 		}
 	})
 }
@@ -78,17 +78,17 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 		*list = nil
 		for _, item := range n.Content {
 			if item = yamltree.ResolveAlias(item); item.Kind != yaml.ScalarNode || yamltree.IsNull(item) {
-				r.addProblem(item, "%s: expected a list of strings", k.Path)
+				r.addProblem(item, k.Path, "expected a list of strings")
 				return
 			}
 			*list = append(*list, item.Value)
 		}
 	case n.Kind == yaml.ScalarNode && !isList:
 		if err := setFromString(field, n.Value); err != nil {
-			r.addProblem(n, "%s: %w", k.Path, err)
+			r.addProblem(n, k.Path, "%v", err)
 		}
 	default:
-		r.addProblem(n, "%s: expected %s", k.Path, describeType(field))
+		r.addProblem(n, k.Path, "expected %s", describeType(field))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -18,26 +17,24 @@ import (
 // singleGroupPath stands for the path of a group that is not part of a configuration file.
 const singleGroupPath = "group"
 
-var settingPathPattern = regexp.MustCompile(`^\w+($|[.\[])`)
-
-// ParseGroup parses one group from JSON, in the format of an accounts.groups entry.
-func ParseGroup(definition string) (g Group, err error) {
-	var list Groups
-	if err := parseListSetting(&list, "["+string(normalizeJSON([]byte(definition)))+"]"); err != nil {
-		// Remove the line number and list index from the error. They refer to the generated list above, and mean
-		// nothing to a user.
-		positions := strings.NewReplacer("value:1: ", "", "rules[0].", "", "rules[0]: ", "")
-		message := positions.Replace(err.Error())
-		// The decoder formats a problem with a setting as "PATH: DESCRIPTION".
-		if path, description, found := strings.Cut(message, ": "); found && settingPathPattern.MatchString(path) {
-			return g, &groupspec.FieldError{Field: path, Description: description}
-		}
-		return g, errors.New(message)
+// ParseGroup parses one group from JSON, in the format of an accounts.groups entry. For invalid settings, it returns
+// the *groupspec.FieldError of the first, whose description also lists the others.
+func ParseGroup(definition string) (Group, error) {
+	var items []yaml.Node // In a list, the parser cannot ignore text after the group.
+	if yaml.Unmarshal(fmt.Appendf(nil, "[%s]", normalizeJSON([]byte(definition))), &items) != nil || len(items) != 1 {
+		return Group{}, errors.New("expected exactly one group in JSON")
 	}
-	if len(list) != 1 {
-		return g, errors.New("expected exactly one group")
+	r := &decoder{omittedPrefix: singleGroupPath + "."}
+	g := r.decodeGroup(&items[0], singleGroupPath)
+	r.validateGroup(&items[0], singleGroupPath, &g, nil)
+	first, found := errors.AsType[*groupspec.FieldError](errors.Join(r.problems...))
+	if !found {
+		return g, nil
 	}
-	return list[0], nil
+	for _, problem := range r.problems[1:] {
+		first.Description += "\n" + errors.Unwrap(problem).Error() // The position means nothing without a file.
+	}
+	return Group{}, first
 }
 
 // DecodeGroupFile decodes a YAML or JSON file that has the settings of one group. It reports unknown settings and
@@ -54,10 +51,10 @@ func DecodeGroupFile(file string, content []byte) (Group, error) {
 	if root == nil || root.Kind != yaml.MappingNode {
 		return Group{}, fmt.Errorf(`%s: expected the settings of one group, such as accounts: ["shop-*"]`, file)
 	}
-	r := &decoder{file: file}
+	r := &decoder{file: file, omittedPrefix: singleGroupPath + "."}
 	g := r.decodeGroup(root, singleGroupPath)
 	if err := errors.Join(r.problems...); err != nil {
-		return Group{}, errors.New(strings.ReplaceAll(err.Error(), ": "+singleGroupPath+".", ": "))
+		return Group{}, err
 	}
 	return g, nil
 }

@@ -17,7 +17,7 @@ func (r *decoder) decodeOverride(n *yaml.Node, path string) (o groupspec.Overrid
 		"values":   r.groupFieldDecoder(&o.Values),
 	})
 	if len(o.Accounts) > 0 {
-		r.validateAccountPatterns(n, path, o.Accounts)
+		r.validateAccountPatterns(n, path+".accounts", o.Accounts)
 	}
 	return o
 }
@@ -29,14 +29,14 @@ func (r *decoder) decodeGroupValues(n *yaml.Node, path string) groupspec.Values 
 	}
 	entries, invalidMerge := yamltree.MappingEntries(n, yamltree.CaseSensitive)
 	if n.Kind != yaml.MappingNode || invalidMerge != nil {
-		r.addProblem(n, "%s: expected a mapping of names to values, such as {replicas: 2}", path)
+		r.addProblem(n, path, "expected a mapping of names to values, such as {replicas: 2}")
 		return nil
 	}
 	values := groupspec.Values{}
 	for _, entry := range entries {
 		name := entry.Key.Value
 		if _, isDuplicate := values[name]; isDuplicate {
-			r.addProblem(entry.Key, "%s.%s: duplicate value; remove one of the entries", path, name)
+			r.addProblem(entry.Key, path+"."+name, "duplicate value; remove one of the entries")
 		} else if value, ok := r.decodeGroupValue(entry.Value, path+"."+name); ok {
 			values[name] = value
 		}
@@ -49,11 +49,11 @@ func (r *decoder) decodeGroupValue(n *yaml.Node, path string) (value any, ok boo
 	const allowedTypes = "use a string, an integer, true or false"
 	switch tag := n.ShortTag(); {
 	case n.Kind == yaml.SequenceNode:
-		r.addProblem(n, "%s: a list is not allowed; %s", path, allowedTypes)
+		r.addProblem(n, path, "a list is not allowed; %s", allowedTypes)
 	case n.Kind == yaml.MappingNode:
-		r.addProblem(n, "%s: a mapping is not allowed; %s", path, allowedTypes)
+		r.addProblem(n, path, "a mapping is not allowed; %s", allowedTypes)
 	case tag == "!!null":
-		r.addProblem(n, `%s: null is not allowed; %s, or "" for an empty string`, path, allowedTypes)
+		r.addProblem(n, path, `null is not allowed; %s, or "" for an empty string`, allowedTypes)
 	case tag == "!!str", tag == "!!timestamp":
 		return n.Value, true
 	case tag == "!!bool":
@@ -65,9 +65,9 @@ func (r *decoder) decodeGroupValue(n *yaml.Node, path string) (value any, ok boo
 		if number, err := strconv.ParseInt(n.Value, 10, 64); err == nil && strconv.FormatInt(number, 10) == n.Value {
 			return number, true
 		}
-		r.addProblem(n, "%s: %s is not a plain 64-bit integer; write %q to use it as a string", path, n.Value, n.Value)
+		r.addProblem(n, path, "%s is not a plain 64-bit integer; write %q to use it as a string", n.Value, n.Value)
 	default:
-		r.addProblem(n, "%s: the YAML tag %s is not allowed; %s", path, tag, allowedTypes)
+		r.addProblem(n, path, "the YAML tag %s is not allowed; %s", tag, allowedTypes)
 	}
 	return nil, false
 }

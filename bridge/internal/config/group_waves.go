@@ -32,7 +32,7 @@ func (r *decoder) decodeWaves(n *yaml.Node, path string) (waves []Wave) {
 func (r *decoder) decodeWaveSize(n *yaml.Node, path string, isLast bool) Wave {
 	size, err := groupspec.ParseWaveSize(n.Value, isLast)
 	if err != nil {
-		r.addProblem(n, "%s: %v", path, err)
+		r.addProblem(n, path, "%v", err)
 	}
 	return size
 }
@@ -55,16 +55,16 @@ func (r *decoder) decodeWave(n *yaml.Node, path string, isLast bool) (w Wave) {
 		},
 	})
 	if len(selector.Accounts) > 0 {
-		r.validateAccountPatterns(n, path, selector.Accounts)
+		r.validateAccountPatterns(n, path+".accounts", selector.Accounts)
 	}
 	hasSelector := len(selector.Accounts) > 0 || len(selector.Labels) > 0
 	switch {
 	case hasSelector && hasSize:
-		r.addProblem(n, "%s: size cannot be combined with accounts or labels; remove one of them", path)
+		r.addProblem(n, path, "size cannot be combined with accounts or labels; remove one of them")
 	case hasSelector:
 		w.Selector = &selector
 	case !hasSize && len(r.problems) == earlierProblems:
-		r.addProblem(n, `%s: accounts, labels or size is required; use "size: all" for the remaining members`, path)
+		r.addProblem(n, path, `accounts, labels or size is required; use "size: all" for the remaining members`)
 	}
 	return w
 }

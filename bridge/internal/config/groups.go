@@ -73,21 +73,21 @@ func (r *decoder) decodeGroupField(n *yaml.Node, path string, field any) {
 	case *[]groupspec.Override:
 		*field = decodeList(r, n, path, r.decodeOverride)
 	default:
-		r.addProblem(n, "%s: unsupported setting type %T", path, field)
+		r.addProblem(n, path, "unsupported setting type %T", field)
 	}
 }
 
 func (r *decoder) decodeDuration(n *yaml.Node, path string, into *time.Duration) {
 	if err := setFromString(into, n.Value); err != nil || *into < 0 {
-		r.addProblem(n, "%s: invalid duration %q; use a value such as 3m, or 0s to skip the wait", path, n.Value)
+		r.addProblem(n, path, "invalid duration %q; use a value such as 3m, or 0s to skip the wait", n.Value)
 	}
 }
 
 func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []Group) {
-	for _, err := range g.Validate(earlier) {
-		r.addProblem(n, "%s.%v", path, err)
+	for _, invalid := range g.Validate(earlier) {
+		r.addProblem(n, path+"."+invalid.Field, "%s", invalid.Description)
 	}
-	r.validateAccountPatterns(n, path, g.Accounts)
+	r.validateAccountPatterns(n, path+".accounts", g.Accounts)
 	if len(g.Except) > 0 {
 		r.validateAccountPatterns(n, path+".except", g.Except)
 	}

@@ -1,12 +1,15 @@
 package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 )
 
 // loadGroups loads a configuration file that has the given accounts.groups.
@@ -52,7 +55,7 @@ func TestParseGroup_UsesFileFormat(t *testing.T) {
 	}
 	for definition, want := range map[string]string{
 		`{"name":"eu"}`:          "accounts: at least one pattern",
-		`{"name":"e u"`:          "expected a list",
+		`{"name":"e u"`:          "expected exactly one group",
 		`{"name":"a"},{"x":"b"}`: "",
 	} {
 		if _, err := ParseGroup(definition); err == nil || !strings.Contains(err.Error(), want) {
@@ -74,6 +77,23 @@ func TestLoad_RejectsInvalidGroups(t *testing.T) {
 	} {
 		if _, err := loadGroups(t, groups+"\n"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v\nwant %s", groups, err, want)
+		}
+	}
+}
+
+func TestParseGroup_NamesInvalidField(t *testing.T) {
+	for setting, want := range map[string]groupspec.FieldError{
+		`"max-failures":1`:        {Field: "max-failures", Description: "unknown setting"},
+		`"settle":"rules[0].x"`:   {Field: "settle", Description: `invalid duration "rules[0].x"`},
+		`"values":{"a: b":[]}`:    {Field: "values.a: b", Description: "a list is not allowed"},
+		`"except":[""]`:           {Field: "except", Description: "pattern"},
+		`"overrides":[{}]`:        {Field: "overrides[0]", Description: "\noverrides[0].values: an override needs"},
+		`"waves":[{"soak":"-1"}]`: {Field: "waves[0].soak", Description: "invalid duration"},
+	} {
+		_, err := ParseGroup(`{"name":"eu","accounts":["eu-*"],` + setting + "}")
+		got, ok := errors.AsType[*groupspec.FieldError](err)
+		if !ok || got.Field != want.Field || !strings.Contains(got.Description, want.Description) {
+			t.Errorf("%s: got %#v, want %+v", setting, err, want)
 		}
 	}
 }

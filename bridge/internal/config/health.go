@@ -40,8 +40,8 @@ func (list *HealthRules) decode(r *decoder, n *yaml.Node, path string) {
 		rule := r.decodeHealthRule(item, fieldPath)
 		index := slices.IndexFunc(earlier, func(e readiness.Rule) bool { return e.Matches(rule.APIGroup, rule.Kind) })
 		if index >= 0 && len(r.problems) == problemsBefore {
-			r.addProblem(item, "%s: never applies, because %s[%d] matches the same resources first; reorder or merge the rules",
-				fieldPath, path, index)
+			r.addProblem(item, fieldPath,
+				"never applies, because %s[%d] matches the same resources first; reorder or merge the rules", path, index)
 		}
 		earlier = append(earlier, rule)
 		return rule
@@ -61,10 +61,10 @@ func (r *decoder) decodeHealthRule(n *yaml.Node, path string) readiness.Rule {
 		return rule
 	}
 	if err := readiness.ValidateAPIGroup(rule.APIGroup); err != nil {
-		r.addProblem(n, "%s.apiGroup: %w", path, err)
+		r.addProblem(n, path+".apiGroup", "%v", err)
 	}
 	if err := readiness.ValidateKind(rule.Kind); err != nil {
-		r.addProblem(n, "%s.kind: %w", path, err)
+		r.addProblem(n, path+".kind", "%v", err)
 	}
 	return rule
 }
@@ -76,13 +76,13 @@ func (r *decoder) expressionDecoder(into **readiness.Expression) fieldDecoder {
 		switch {
 		case yamltree.IsNull(n):
 		case n.Kind != yaml.ScalarNode:
-			r.addProblem(n, "%s: expected a CEL expression; put the expression in quotes", path)
+			r.addProblem(n, path, "expected a CEL expression; put the expression in quotes")
 		case n.Style&yaml.TaggedStyle != 0:
 			// YAML reads a leading "!" as a tag, which would silently remove the negated term.
-			r.addProblem(n, `%s: an expression that starts with "!" must be in quotes`, path)
+			r.addProblem(n, path, `an expression that starts with "!" must be in quotes`)
 		default:
 			if *into, err = readiness.Compile(n.Value); err != nil {
-				r.addProblem(n, "%s: %w", path, err)
+				r.addProblem(n, path, "%v", err)
 			}
 		}
 	}
@@ -103,12 +103,12 @@ func (r *decoder) decodeAccountHealth(n *yaml.Node, path string, h *AccountHealt
 				err = validateFailAfter(*h.FailAfter)
 			}
 			if err != nil {
-				r.addProblem(n, "%s: %w", fieldPath, err)
+				r.addProblem(n, fieldPath, "%v", err)
 			}
 		},
 		"logLines": func(fieldPath string, n *yaml.Node) {
 			if !yamltree.IsNull(n) && (decodeInto(&h.LogLines, n) != nil || h.LogLines > readiness.MaxLogLines) {
-				r.addProblem(n, "%s: invalid value %q: must be a number of lines between 0 and %d", fieldPath, n.Value,
+				r.addProblem(n, fieldPath, "invalid value %q: must be a number of lines between 0 and %d", n.Value,
 					readiness.MaxLogLines)
 			}
 		},

@@ -35,7 +35,7 @@ func (list *CertificateRules) decode(r *decoder, n *yaml.Node, path string) {
 			"uri":      r.decoderFor("a list of patterns", &rule.URI),
 		})
 		if err := rule.Compile(); err != nil {
-			r.addProblem(item, "%s: %w", fieldPath, err)
+			r.addProblem(item, fieldPath, "%v", err)
 		}
 		return rule
 	})
@@ -52,7 +52,7 @@ func (list *ServiceAccountRules) decode(r *decoder, n *yaml.Node, path string) {
 		fields["accounts"] = r.decoderFor("a list of patterns", &rule.Accounts)
 		r.decodeMapping(item, fieldPath, fields)
 		if err := rule.Check(); err != nil {
-			r.addProblem(item, "%s: %w", fieldPath, err)
+			r.addProblem(item, fieldPath, "%v", err)
 		}
 		return rule
 	})
@@ -76,7 +76,7 @@ func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
 			err = errors.Join(err, fmt.Errorf("role: required setting is missing; must be one of %s", identity.RoleNames))
 		}
 		if err != nil {
-			r.addProblem(item, "%s: %w", fieldPath, err)
+			r.addProblem(item, fieldPath, "%v", err)
 		}
 		return rule
 	})

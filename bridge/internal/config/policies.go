@@ -82,8 +82,8 @@ func (r *decoder) decodeCustomResource(n *yaml.Node, path string) CustomResource
 		"namespaced":     r.decoderFor("true or false", &c.Namespaced),
 	})
 	if !kindRegexp.MatchString(c.KubernetesKind) || !strings.Contains(c.KubernetesKind, ".") {
-		r.addProblem(n, `%s.kubernetesKind: invalid value %q: must include the API group, as in "CronTab.stable.example.com"`, path,
-			c.KubernetesKind)
+		r.addProblem(n, path+".kubernetesKind",
+			`invalid value %q: must include the API group, as in "CronTab.stable.example.com"`, c.KubernetesKind)
 	}
 	return c
 }
@@ -94,25 +94,26 @@ func (r *decoder) decodeCachingPolicy(n *yaml.Node, path string) (c CachingPolic
 		"maxEntriesPerAgent": r.decoderFor("a positive integer", &c.MaxEntriesPerAgent),
 	})
 	if !kindRegexp.MatchString(c.KubernetesKind) {
-		r.addProblem(n, `%s.kubernetesKind: invalid kind %q; use a name such as "pod" or "CronTab.stable.example.com"`, path,
-			c.KubernetesKind)
+		r.addProblem(n, path+".kubernetesKind",
+			`invalid kind %q; use a name such as "pod" or "CronTab.stable.example.com"`, c.KubernetesKind)
 	}
 	if c.MaxEntriesPerAgent == 0 {
-		r.addProblem(n, "%s.maxEntriesPerAgent: required setting is missing; set the maximum number of resources to cache, or exclude the kind with omitKinds", path)
+		r.addProblem(n, path+".maxEntriesPerAgent",
+			"required setting is missing; set the maximum number of resources to cache, or exclude the kind with omitKinds")
 	}
 	return c
 }
 
 func (r *decoder) validateCachePolicy(n *yaml.Node, path string, p *CachePolicy) {
-	r.validateAccountPatterns(n, path, p.Accounts)
+	r.validateAccountPatterns(n, path+".accounts", p.Accounts)
 	if p.All && len(p.Kinds) > 0 {
-		r.addProblem(n, `%s: "all: true" and "kinds" are mutually exclusive; remove one of them`, path)
+		r.addProblem(n, path, `"all: true" and "kinds" are mutually exclusive; remove one of them`)
 	}
 	for field, kinds := range map[string][]string{"kinds": p.Kinds, "omitKinds": p.OmitKinds} {
 		for _, kind := range kinds {
 			if !kindRegexp.MatchString(kind) {
-				r.addProblem(n, `%s.%s: invalid kind %q; use a name such as "deployment" or "CronTab.stable.example.com"`, path, field,
-					kind)
+				r.addProblem(n, path+"."+field,
+					`invalid kind %q; use a name such as "deployment" or "CronTab.stable.example.com"`, kind)
 			}
 		}
 	}

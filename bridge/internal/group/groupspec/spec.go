@@ -104,21 +104,24 @@ func (s *Spec) MarkSet(key string) {
 	}
 }
 
-// FieldError is a problem with one setting of a group. Field is the setting's path, such as "waves[0].soak".
+// FieldError is a problem with one setting. Field is the setting's path, such as "waves[0].soak".
 type FieldError struct{ Field, Description string }
 
 func (e *FieldError) Error() string { return e.Field + ": " + e.Description }
 
-// Validate returns the problems of the spec. others lists the other groups, whose names must differ. Each error begins
-// with the invalid key. The syntax of account patterns is not checked here, because package config validates all
-// patterns in one place.
-func (s *Spec) Validate(others []Spec) (problems []error) {
+func newFieldError(field, format string, args ...any) *FieldError {
+	return &FieldError{field, fmt.Sprintf(format, args...)}
+}
+
+// Validate returns the problems of the spec. others lists the other groups, whose names must differ. The syntax of
+// account patterns is not checked here, because package config validates all patterns in one place.
+func (s *Spec) Validate(others []Spec) (problems []*FieldError) {
 	if err := accountname.Validate(s.Name); err != nil {
 		problems = append(problems,
-			fmt.Errorf("name: %w; use the account name that pipelines will deploy to", err))
+			newFieldError("name", "%v; use the account name that pipelines will deploy to", err))
 	}
 	if slices.ContainsFunc(others, func(other Spec) bool { return accountname.Conflict(other.Name, s.Name) }) {
-		problems = append(problems, fmt.Errorf("name: duplicate group name %q; rename one of the groups", s.Name))
+		problems = append(problems, newFieldError("name", "duplicate group name %q; rename one of the groups", s.Name))
 	}
 	problems = append(problems, s.validateWaves()...)
 	return append(problems, s.validateValues()...)

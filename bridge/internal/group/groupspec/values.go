@@ -149,15 +149,17 @@ func (o *Override) describeSelector() string {
 
 func overrideKey(i int) string { return fmt.Sprintf("overrides[%d]", i) }
 
-// validateValues returns the problems of Values and Overrides. Each error begins with the invalid key.
-func (s *Spec) validateValues() (problems []error) {
-	add := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+// validateValues returns the problems of Values and Overrides.
+func (s *Spec) validateValues() (problems []*FieldError) {
+	add := func(key, format string, args ...any) {
+		problems = append(problems, newFieldError(key, format, args...))
+	}
 	if n := len(s.Overrides); n > maxOverrides {
-		add("overrides: the group has %d overrides, and the limit is %d; use patterns or labels", n, maxOverrides)
+		add("overrides", "the group has %d overrides, and the limit is %d; use patterns or labels", n, maxOverrides)
 		return problems
 	}
 	if n := len(s.ValueNames()); n > maxValueNames {
-		add("values: the group has %d value names, and the limit is %d", n, maxValueNames)
+		add("values", "the group has %d value names, and the limit is %d", n, maxValueNames)
 		return problems
 	}
 	type firstUse struct {
@@ -171,17 +173,17 @@ func (s *Spec) validateValues() (problems []error) {
 			text, _ := values[name].(string)
 			switch first, used := firstUses[name]; {
 			case !valueNamePattern.MatchString(name):
-				add("%s: invalid name %.70q; start with a letter, and use at most 63 letters, digits, '-' and '_'", parent, name)
+				add(parent, "invalid name %.70q; start with a letter, and use at most 63 letters, digits, '-' and '_'", name)
 			case valueType == "":
-				add("%s: a value must be a string, an integer or a boolean; put quotes around it to make it a string", key)
+				add(key, "a value must be a string, an integer or a boolean; put quotes around it to make it a string")
 			case len(text) > maxValueBytes:
-				add("%s: the value has %d bytes, and the limit is %d", key, len(text), maxValueBytes)
+				add(key, "the value has %d bytes, and the limit is %d", len(text), maxValueBytes)
 			case !utf8.ValidString(text):
-				add("%s: the value is not valid UTF-8; encode it as base64", key)
+				add(key, "the value is not valid UTF-8; encode it as base64")
 			case !used:
 				firstUses[name] = firstUse{key, valueType}
 			case first.valueType != valueType:
-				add("%s: %.40q has type %s, but %s has type %s; use one type for each name", key,
+				add(key, "%.40q has type %s, but %s has type %s; use one type for each name",
 					fmt.Sprint(values[name]), valueType, first.key, first.valueType)
 			}
 		}
@@ -190,16 +192,16 @@ func (s *Spec) validateValues() (problems []error) {
 	for i, o := range s.Overrides {
 		key := overrideKey(i)
 		if len(o.Accounts) == 0 && len(o.Labels) == 0 {
-			add(`%s: an override needs "accounts" or "labels"; put the values for all members in the group's "values"`, key)
+			add(key, `an override needs "accounts" or "labels"; put the values for all members in the group's "values"`)
 		}
 		if err := glob.ValidateAccountPatterns(o.Accounts); err != nil && len(o.Accounts) > 0 {
-			add("%s.%w", key, err)
+			add(key, "%v", err)
 		}
 		if err := labels.Validate(o.Labels); err != nil {
-			add("%s.%w", key, err)
+			add(key, "%v", err)
 		}
 		if len(o.Values) == 0 {
-			add("%s.values: an override needs at least one value; add a value or remove the override", key)
+			add(key+".values", "an override needs at least one value; add a value or remove the override")
 		}
 		validate(key+".values", o.Values)
 	}

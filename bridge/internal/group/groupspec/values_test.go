@@ -1,7 +1,6 @@
 package groupspec
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -43,22 +42,22 @@ func TestValidate_RejectsInvalidValues(t *testing.T) {
 		tooMany[fmt.Sprint("v", i)] = true
 	}
 	for want, s := range map[string]Spec{
-		`values: invalid name "a.b"`:         {Values: Values{"a.b": true}},
-		"values.a: a value must be a string": {Values: Values{"a": 1.5}},
-		"values.a: the value has 4097 bytes": {Values: Values{"a": strings.Repeat("x", maxValueBytes+1)}},
-		"not valid UTF-8":                    {Values: Values{"a": "\xff"}},
-		"101 value names":                    {Values: tooMany},
-		"1001 overrides":                     {Overrides: make([]Override, maxOverrides+1)},
-		"overrides[0].values: an override":   {Overrides: override(nil)},
-		`overrides[0]: an override needs "`:  {Overrides: []Override{{Values: Values{"a": true}}}},
-		"overrides[0].labels: invalid label": {Overrides: []Override{{Labels: map[string]string{"a b": ""}}}},
+		`values: invalid name "a.b"`:          {Values: Values{"a.b": true}},
+		"values.a: a value must be a string":  {Values: Values{"a": 1.5}},
+		"values.a: the value has 4097 bytes":  {Values: Values{"a": strings.Repeat("x", maxValueBytes+1)}},
+		"not valid UTF-8":                     {Values: Values{"a": "\xff"}},
+		"101 value names":                     {Values: tooMany},
+		"1001 overrides":                      {Overrides: make([]Override, maxOverrides+1)},
+		"overrides[0].values: an override":    {Overrides: override(nil)},
+		`overrides[0]: an override needs "`:   {Overrides: []Override{{Values: Values{"a": true}}}},
+		"overrides[0]: labels: invalid label": {Overrides: []Override{{Labels: map[string]string{"a b": ""}}}},
 		`overrides[0].values.a: "2" has type string, but values.a has type integer`: {
 			Values: Values{"a": int64(2)}, Overrides: override(Values{"a": "2"}),
 		},
 	} {
 		s.Name = "shops"
-		if err := errors.Join(s.Validate(nil)...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
+		if got := fmt.Sprint(s.Validate(nil)); !strings.Contains(got, want) {
+			t.Errorf("got %v, want %q", got, want)
 		}
 	}
 }

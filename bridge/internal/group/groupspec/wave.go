@@ -86,15 +86,15 @@ func (s *Spec) TotalSoak() (total time.Duration) {
 }
 
 // validateWaves returns the problems that the waves have regardless of the group's members.
-func (s *Spec) validateWaves() (problems []error) {
+func (s *Spec) validateWaves() (problems []*FieldError) {
 	if total := s.TotalSoak(); total > maxTotalSoak {
-		problems = append(problems, fmt.Errorf("waves: the soak times add up to %s, but the limit is %s, because Orca "+
-			"waits only one hour for a rollout; for a longer wait, use two groups with a Wait stage between them",
-			formatDuration(total), formatDuration(maxTotalSoak)))
+		problems = append(problems, newFieldError("waves", "the soak times add up to %s, but the limit is %s, "+
+			"because Orca waits only one hour for a rollout; for a longer wait, use two groups with a Wait stage "+
+			"between them", formatDuration(total), formatDuration(maxTotalSoak)))
 	}
 	if i := slices.IndexFunc(s.Waves, func(w Wave) bool { return w.Soak > 0 }); i >= 0 && s.Settle == 0 {
-		problems = append(problems, fmt.Errorf("waves[%d].soak: a soak of %s needs health checks, which settle: 0s "+
-			"disables; remove one of the settings", i, formatDuration(s.Waves[i].Soak)))
+		problems = append(problems, newFieldError(fmt.Sprintf("waves[%d].soak", i), "a soak of %s needs health "+
+			"checks, which settle: 0s disables; remove one of the settings", formatDuration(s.Waves[i].Soak)))
 	}
 	return problems
 }
