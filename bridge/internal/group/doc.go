@@ -10,6 +10,7 @@
 //	planset                     the plans of one change, with each member's values
 //	journal                     records, the lease and previous states
 //	registry, member, job       definitions and membership, the client for members, and background work
+//	admission                   the queue in which rollouts share the capacity of a bridge
 //
 // Decisions are in packages without I/O: rollout (the state machine), rollback, plan, diff, substitution, groupspec and
 // rolloutview.
