@@ -19,6 +19,7 @@ const (
 	Interrupted            Code = "Interrupted"
 	CircuitBreakerOpen     Code = "CircuitBreakerOpen"
 	DatabaseUnavailable    Code = "DatabaseUnavailable"
+	RollbackIncomplete     Code = "RollbackIncomplete"
 	SoakTooLong            Code = "SoakTooLong"
 )
 

@@ -1,4 +1,4 @@
-// Package reasoncode defines the reason codes of accounts, agents, checks and API errors.
+// Package reasoncode defines the reason codes of accounts, agents, groups, rollouts, checks and API errors.
 //
 // Like the reason of a Kubernetes condition, a code is an UpperCamelCase word that accompanies a message. Programs
 // decide on the code, and the message is only for people. Codes are stored and are part of the API, so a released
@@ -46,10 +46,18 @@ const (
 	Paused               Code = "Paused"
 	Frozen               Code = "Frozen"
 	Released             Code = "Released"
+	Deactivated          Code = "Deactivated"
 	NoEligibleAgent      Code = "NoEligibleAgent"
 	AssignmentRejected   Code = "AssignmentRejected"
 	ActivationTimedOut   Code = "ActivationTimedOut"
 	RemovalFailed        Code = "RemovalFailed"
+)
+
+// These codes describe a bridge.
+const (
+	CacheUnavailable   Code = "CacheUnavailable"
+	CacheLagging       Code = "CacheLagging"
+	MetricsUnavailable Code = "MetricsUnavailable"
 )
 
 // These codes describe the version of an agent, a plugin or a bridge.

@@ -8,8 +8,8 @@ import (
 
 // GroupsStatus is the status of a running bridge's groups and their rollouts.
 type GroupsStatus struct {
-	// UnavailableReasons has one message for each group that is unavailable to Clouddriver.
-	UnavailableReasons []string
+	// HiddenFindings has one finding for each group that is unavailable to Clouddriver.
+	HiddenFindings []Finding
 	// FrozenGroups are the names of the groups that have a freeze.
 	FrozenGroups []string
 	// RolloutFindings has one finding for each rollout that needs attention, and for each fault that blocks rollouts.
@@ -35,9 +35,9 @@ func groupChecks() []check {
 }
 
 func checkUnavailableGroups(_ context.Context, env *checkInput) (findings []Finding) {
-	for _, problem := range env.Groups.UnavailableReasons {
-		findings = append(findings, warningFinding(reasoncode.InvalidConfiguration,
-			problem, `Spinnaker cannot use the group until its definition or its accounts `+
+	for _, f := range env.Groups.HiddenFindings {
+		findings = append(findings, warningFinding(f.Code, f.Text,
+			`Spinnaker cannot use the group until its definition or its accounts `+
 				`are fixed; run "fairlead group list" to see its members`)...)
 	}
 	return findings

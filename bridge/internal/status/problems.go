@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -8,12 +9,15 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Problems returns a human-readable sentence for each current problem. It omits the names and errors of polled
 // accounts, because Clouddriver's /health shows the sentences without authentication.
-func (m *Monitor) Problems() []string {
-	list := append(m.BridgeProblems(), m.AccountProblems(identity.FullVisibility())...)
+func (m *Monitor) Problems() (list []string) {
+	for _, p := range append(m.BridgeProblems(), m.AccountProblems(identity.FullVisibility())...) {
+		list = append(list, p.Text)
+	}
 	for _, p := range m.opts.Polls.Problems() {
 		list = append(list, p.Summary+`; for details, run "fairlead status"`)
 	}
@@ -21,31 +25,37 @@ func (m *Monitor) Problems() []string {
 }
 
 // BridgeProblems returns the problems of the bridge and its dependencies.
-func (m *Monitor) BridgeProblems() (list []string) {
+func (m *Monitor) BridgeProblems() (list []doctor.Finding) {
+	add := func(code reasoncode.Code, format string, args ...any) {
+		list = append(list, doctor.Finding{Code: code, Text: fmt.Sprintf(format, args...)})
+	}
 	if o := m.databaseOutage.Load(); o != nil {
-		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
-			time.Since(o.since).Round(time.Second), o.err))
+		add(reasoncode.DatabaseUnavailable, "the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
+			time.Since(o.since).Round(time.Second), o.err)
 	} else if problem := m.cacheProblem(); problem != "" {
-		list = append(list, problem)
+		add(reasoncode.CacheUnavailable, "%s", problem)
 	}
 	if err := m.opts.MetricsErr(); err != nil {
-		list = append(list, fmt.Sprintf(
-			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", err))
+		add(reasoncode.MetricsUnavailable,
+			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", err)
 	}
 	if m.opts.IsConfigInvalid() {
 		// Omit the error, because it quotes the file and Clouddriver's /health shows problems without authentication.
-		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
-			`For details, run "fairlead config check --bridge-config %s"`, m.opts.Config.File))
+		add(reasoncode.InvalidConfiguration,
+			"the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
+				`For details, run "fairlead config check --bridge-config %s"`, m.opts.Config.File)
 	}
 	if finding := m.opts.Trust.KeyFileProblem(); finding != nil {
-		list = append(list, finding.Text+". To fix this, "+finding.Fix)
+		add(reasoncode.InvalidConfiguration, "%s. To fix this, %s", finding.Text, finding.Fix)
 	}
-	list = append(list, m.opts.Trust.Problems()...)
+	for _, err := range m.opts.Trust.Problems() {
+		add(cmp.Or(reasoncode.FromError(err), reasoncode.InvalidConfiguration), "%v", err)
+	}
 	if problem := m.opts.PluginCallers.ExpiryWarning(); problem != "" {
-		list = append(list, problem)
+		add(reasoncode.Expiring, "%s", problem)
 	}
 	if age := m.CacheLag(); age > doctor.MaxCacheLag {
-		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
+		add(reasoncode.CacheLagging, "cache updates have been waiting for the database for %s", age.Round(time.Second))
 	}
 	return list
 }
@@ -68,23 +78,26 @@ func (m *Monitor) cacheProblem() string {
 	return ""
 }
 
-// AccountProblems returns at most one sentence, which summarizes the visible, connected accounts that have a problem.
-func (m *Monitor) AccountProblems(visibility identity.Visibility) (list []string) {
-	degraded, example := 0, ""
+// AccountProblems returns at most one finding, which summarizes the visible, connected accounts that have a problem.
+// Its code is that of the account that it names.
+func (m *Monitor) AccountProblems(visibility identity.Visibility) (list []doctor.Finding) {
+	degraded, example, code := 0, "", reasoncode.Unknown
 	all, _, _ := m.opts.Registry.List()
 	for _, a := range all {
 		if problem := a.Facts.GetProblem(); problem != "" && a.IsConnected() &&
 			visibility.Includes(a.Declaration.GetName()) {
 			if degraded++; example == "" {
 				example = fmt.Sprintf("%s: %s", a.Declaration.GetName(), problem)
+				code = reasoncode.Code(a.Facts.GetProblemCode())
 			}
 		}
 	}
 	switch {
 	case degraded == 1:
-		list = append(list, "account "+example)
+		list = append(list, doctor.Finding{Code: code, Text: "account " + example})
 	case degraded > 1:
-		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", degraded, example))
+		list = append(list, doctor.Finding{Code: code,
+			Text: fmt.Sprintf("%d accounts are degraded, including %s", degraded, example)})
 	}
 	return list
 }

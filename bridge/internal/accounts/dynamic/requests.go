@@ -11,19 +11,21 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // These errors are returned for change requests. Their messages are shown to users.
 var (
 	ErrNotFound = errors.New("dynamic account not found")
-	ErrExists   = errors.New("the account already exists")
+	ErrExists   = reasoncode.NameConflict.Wrap(errors.New("the account already exists"))
 	// ErrNameInUse means that a group or a built-in account has the name, or that another account's name differs only
 	// in case.
-	ErrNameInUse = errors.New("the name is already in use")
+	ErrNameInUse = reasoncode.NameConflict.Wrap(errors.New("the name is already in use"))
 	// ErrStaticAccount means that an agent configuration already defines an account with the name.
-	ErrStaticAccount = errors.New("the account is already defined in an agent configuration")
+	ErrStaticAccount = reasoncode.NameConflict.Wrap(
+		errors.New("the account is already defined in an agent configuration"))
 	// ErrNoEligibleAgent means that no agent in the requested zone can serve the account.
-	ErrNoEligibleAgent = errors.New("the account was not moved")
+	ErrNoEligibleAgent = reasoncode.NoEligibleAgent.Wrap(errors.New("the account was not moved"))
 	// ErrDanglingReference means that a new account refers to a stored kubeconfig that does not exist.
 	ErrDanglingReference = errors.New(
 		"kubeconfigContents: the referenced account does not exist; provide a kubeconfig instead of a reference")

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/armory/definitions"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
@@ -70,8 +71,7 @@ type Scope struct {
 	// minutes.
 	//
 	// PrepareOnly migrates accounts while the Armory plugin may still be running. Such "prepared" accounts are not
-	// cached
-	// until a later migration without PrepareOnly.
+	// cached until a later migration without PrepareOnly.
 	ArmoryPluginOff, PrepareOnly bool
 	// FromClouddriver migrates Clouddriver's own accounts instead of those of the Armory Scale Agent.
 	FromClouddriver bool
@@ -106,8 +106,7 @@ type PlanInput struct {
 	// MayMissArmoryWrites is true if the Armory plugin can be running although ActiveArmoryTables is empty.
 	MayMissArmoryWrites bool
 	// DynamicAccounts holds the existing dynamic accounts that match the scope. AgentByStaticAccount maps the accounts
-	// in
-	// agent configurations to their agents. FairleadAccountNames lists all of Fairlead's accounts.
+	// in agent configurations to their agents. FairleadAccountNames lists all of Fairlead's accounts.
 	DynamicAccounts      map[string]ExistingAccount
 	AgentByStaticAccount map[string]string
 	FairleadAccountNames []string
@@ -134,6 +133,7 @@ type Step struct {
 	Status                    StepStatus
 	// Problem explains why the step is blocked, and Fix explains how to resolve that.
 	Problem, Fix string
+	ProblemCode  reasoncode.Code
 	Notes        []string
 	// KubeconfigSecret identifies the Secret with the kubeconfig that a blocked account needs, if it is known.
 	KubeconfigSecret *definitions.SecretKeyRef
@@ -143,8 +143,8 @@ type Step struct {
 	origin     string
 }
 
-func (s Step) markBlocked(problem, fix string) Step {
-	s.Status, s.Problem, s.Fix, s.TargetState = Blocked, problem, fix, ""
+func (s Step) markBlocked(code reasoncode.Code, problem, fix string) Step {
+	s.Status, s.ProblemCode, s.Problem, s.Fix, s.TargetState = Blocked, code, problem, fix, ""
 	return s
 }
 
@@ -166,9 +166,8 @@ func Plan(f PlanInput) []Step {
 		names[name] = true
 	}
 	// Include the accounts that an earlier call migrated with Scope.PrepareOnly, because their caching must start even
-	// if
-	// their source is gone. If this call sets Scope.PrepareOnly, also include all accounts that were migrated from the
-	// Armory Scale Agent. The plan then shows which of them the Armory Scale Agent no longer has.
+	// if their source is gone. If this call sets Scope.PrepareOnly, also include all accounts that were migrated from
+	// the Armory Scale Agent. The plan then shows which of them the Armory Scale Agent no longer has.
 	for name, record := range f.WaveRecords {
 		e, exists := f.DynamicAccounts[name]
 		if exists && !f.Scope.FromClouddriver && (record.CachingSuspended || f.Scope.PrepareOnly &&
@@ -197,7 +196,7 @@ func Plan(f PlanInput) []Step {
 		}); len(others) > 0 {
 			slices.Sort(others)
 			steps = append(steps,
-				s.markBlocked(fmt.Sprintf(
+				s.markBlocked(reasoncode.NameConflict, fmt.Sprintf(
 					"the name differs only in case from account %q, and Clouddriver's tables are case-insensitive",
 					others[0]), "rename one of the two accounts first"))
 			continue
@@ -238,7 +237,7 @@ func (f PlanInput) newStep(name string, armoryAccount store.ArmoryAccount, inTab
 // planAccount decides what to do with an account. armoryAccount is valid only if inTable is true.
 func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e AccountEntry) Step {
 	if problem := accounts.CheckName(s.Name); problem != "" {
-		return s.markBlocked(problem,
+		return s.markBlocked(reasoncode.InvalidConfiguration, problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
 	_, exists := f.DynamicAccounts[s.Name]
@@ -253,25 +252,29 @@ func (f PlanInput) planAccount(s Step, armoryAccount store.ArmoryAccount, inTabl
 	if i := slices.IndexFunc(f.GroupNames, func(g string) bool {
 		return strings.EqualFold(g, s.Name)
 	}); i >= 0 && !exists {
-		return s.markBlocked(fmt.Sprintf("the name is already used by group %q", f.GroupNames[i]),
+		return s.markBlocked(reasoncode.NameConflict,
+			fmt.Sprintf("the name is already used by group %q", f.GroupNames[i]),
 			"rename the account or the group")
 	}
 	s.origin = e.Origin
 	switch {
 	case f.Scope.FromClouddriver && inTable:
-		return s.markBlocked("the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
+		return s.markBlocked(reasoncode.ServedByArmory,
+			"the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
 			"run fairlead migrate armory --plan --accounts "+shell.Quote(s.Name))
 	case f.ReleasedAccounts[s.Name]:
-		return s.markBlocked("the account was released to the built-in Kubernetes provider",
+		return s.markBlocked(reasoncode.Released, "the account was released to the built-in Kubernetes provider",
 			"run fairlead account resume "+shell.Quote(s.Name))
 	case inTable && definitions.IsDeleting(armoryAccount.Status):
-		return s.markBlocked("the Armory Scale Agent is deleting the account ("+armoryAccount.Status+")",
+		return s.markBlocked(reasoncode.Terminating,
+			"the Armory Scale Agent is deleting the account ("+armoryAccount.Status+")",
 			"to keep the account, add it with \"fairlead account add\"; otherwise no action is needed")
 	case e.Problem != "":
-		return s.markBlocked(e.Problem,
+		return s.markBlocked(reasoncode.InvalidConfiguration, e.Problem,
 			cmp.Or(e.Fix, "correct the file, or omit --inline and migrate the account together with its agent"))
 	case e.Definition == "" && (!inTable || !armoryAccount.IsDynamic):
-		return s.markBlocked("the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
+		return s.markBlocked(reasoncode.ServedByArmory,
+			"the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
 			fmt.Sprintf("redeploy that agent with the Fairlead image, its existing armory-agent.yml, and an enrollment token (fairlead token create --accounts %s), or pass --agent-config FILE --inline to assign the account to other agents", shell.Quote(s.Name)))
 	}
 	return f.planDynamicAccount(s, armoryAccount, e)
@@ -321,7 +324,7 @@ func (f PlanInput) planDynamicAccount(s Step, armoryAccount store.ArmoryAccount,
 		if s.Zone != "" && dynamic.CheckPlacement(s.Name, "", f.Agents) == "" {
 			fix = fmt.Sprintf("set zoneId: %s in the agent configuration, or rename the zone with --zone %[1]s=NEW (--zone %[1]s= allows any zone)", s.Zone)
 		}
-		return s.markBlocked(reason, fix)
+		return s.markBlocked(reasoncode.NoEligibleAgent, reason, fix)
 	}
 	if f.Scope.PrepareOnly {
 		s.TargetState += ", caching deferred"
@@ -344,8 +347,9 @@ func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps boo
 		if f.Scope.FromClouddriver {
 			alternative = "define the account in an agent configuration"
 		}
-		return s.markBlocked(err.Error(), "run \"fairlead account add "+shell.Quote(s.Name)+
-			" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+alternative)
+		return s.markBlocked(reasoncode.InvalidConfiguration,
+			err.Error(), "run \"fairlead account add "+shell.Quote(s.Name)+
+				" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+alternative)
 	}
 	needed := "a kubeconfig that contains a token or a certificate"
 	if refErr, ok := errors.AsType[*definitions.KubeconfigReferenceError](err); ok {
@@ -354,7 +358,8 @@ func (f PlanInput) blockInvalidDefinition(s Step, err error, kubeconfigHelps boo
 			needed = fmt.Sprintf("key %s of Secret %s", s.KubeconfigSecret.Key, s.KubeconfigSecret.Name)
 		}
 	}
-	return s.markBlocked(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", needed, s.Name))
+	return s.markBlocked(reasoncode.CredentialsUnavailable,
+		err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", needed, s.Name))
 }
 
 // parseEntry parses the definition of an entry. It tolerates unknown keys in Clouddriver's definitions, because the
@@ -382,7 +387,7 @@ func (f PlanInput) blockIfArmoryActive(s Step) Step {
 	default:
 		return s
 	}
-	return s.markBlocked(problem+", so every resource would appear twice",
+	return s.markBlocked(reasoncode.ServedByArmory, problem+", so every resource would appear twice",
 		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
@@ -391,7 +396,8 @@ func (f PlanInput) blockIfArmoryActive(s Step) Step {
 // changes are only reported.
 func (f PlanInput) planMigratedAccount(s Step, record store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.PrepareOnly {
-		return s.markBlocked(fmt.Sprintf("migrated in wave %d, but %s", record.WaveID, drift),
+		return s.markBlocked(reasoncode.ConcurrentChange,
+			fmt.Sprintf("migrated in wave %d, but %s", record.WaveID, drift),
 			"run \"fairlead migrate armory --rollback --accounts "+shell.Quote(s.Name)+" --yes\", then prepare again")
 	}
 	if drift != "" {
@@ -421,8 +427,9 @@ func (f PlanInput) planExistingAccount(s Step) Step {
 	}
 	if existing.Row.Definition != s.definition.AgentConfigJSON ||
 		string(existing.Kubeconfig) != string(s.definition.Kubeconfig) {
-		return s.markBlocked(fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",
-			existing.Row.Source, existing.Row.State),
+		return s.markBlocked(reasoncode.NameConflict,
+			fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",
+				existing.Row.Source, existing.Row.State),
 			"if the existing account is correct, no action is needed; otherwise run \"fairlead account remove "+shell.Quote(s.Name)+
 				" --yes\", then try again")
 	}
@@ -432,7 +439,8 @@ func (f PlanInput) planExistingAccount(s Step) Step {
 	}
 	if !dynamic.State(existing.Row.State).IsStable() && existing.Row.State != string(dynamic.Activating) &&
 		existing.Row.State != string(dynamic.ToMigrate) || existing.Row.State == string(dynamic.DeleteFailed) {
-		return s.markBlocked("a dynamic account with this name is being deactivated or removed ("+existing.Row.State+")",
+		return s.markBlocked(reasoncode.Terminating,
+			"a dynamic account with this name is being deactivated or removed ("+existing.Row.State+")",
 			"wait for that to finish, then try again")
 	}
 	s.Status, s.TargetState, s.intent = NoChange, "already a dynamic account ("+existing.Row.State+")", ""

@@ -321,7 +321,7 @@ func TestPlan_Verdicts(t *testing.T) {
 			if strings.Contains(all, "s3cret") {
 				t.Errorf("quotes a secret: %s", all)
 			}
-			if s.Status == Blocked && (s.Problem == "" || s.Fix == "" || s.TargetState != "") {
+			if s.Status == Blocked && (s.Problem == "" || s.ProblemCode == "" || s.Fix == "" || s.TargetState != "") {
 				t.Errorf("blocked step needs a problem, a fix and no target: %+v", s)
 			}
 			if s.Status == Ready && s.intent != intentStartCaching &&

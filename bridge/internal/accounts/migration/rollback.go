@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // rollbackTimeout limits how long a rollback waits for accounts to be removed from Clouddriver. After that, the removal
@@ -74,15 +75,14 @@ func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.Wav
 	var removing []string
 	for _, i := range batch {
 		a := list[i]
-		results[i].Name = a.Account
 		if !user.CanChange(a.Account) {
-			results[i].Reason = "requires the operator role, or the account-manager role for this account"
+			results[i] = failedResult(a.Account, reasoncode.PermissionDenied, permissionDeniedReason)
 			continue
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		results[i].Reason, err = s.startRollback(ctx, user, a, rows, force)
+		results[i], err = s.startRollback(ctx, user, a, rows, force)
 		if err != nil {
 			return err
 		}
@@ -131,22 +131,24 @@ func (s *Service) loadDynamicAccounts(ctx context.Context, list []store.WaveAcco
 	return rows, nil
 }
 
-// startRollback starts to undo the migration of an account. It returns the reason if the account cannot be rolled back.
+// startRollback starts to undo the migration of an account. It returns a failure if the account cannot be rolled back.
 func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAccount,
-	rows map[string]store.DynamicAccount, force bool) (reason string, err error) {
+	rows map[string]store.DynamicAccount, force bool) (failure Result, err error) {
 	row, exists := rows[a.Account]
 	switch {
 	case !exists:
-		return "", nil
+		return Result{}, nil
 	case a.Revision == 0 && a.PlannedAction != intentActivate && !isCreatedByWave(row):
-		return "", nil // Someone else created the account before the wave reached it.
+		return Result{}, nil // Someone else created the account before the wave reached it.
 	case row.Source == scan.SourceAdoption:
 		// Changes to an adopted account, such as a rotated secret, come from Clouddriver, so a rollback loses nothing.
 	case a.Revision != 0 && a.Revision != row.Revision && !force:
-		return fmt.Sprintf("the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source), nil
+		return failedResult(a.Account, reasoncode.ConcurrentChange, fmt.Sprintf(
+			"the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source)), nil
 	}
 	if err := s.opts.RestoreKubeconfig(ctx, user.Name, a.Account); err != nil {
-		return "cannot restore the kubeconfig that Clouddriver's stored account references: " + err.Error(), nil //nolint:nilerr // reported in the account's result
+		return failedResult(a.Account, reasoncode.NotRestorable, fmt.Sprintf(
+			"cannot restore the kubeconfig that Clouddriver's stored account references: %v", err)), nil
 	}
 	kind := dynamic.Delete
 	if a.PlannedAction == intentActivate {
@@ -155,11 +157,11 @@ func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAcco
 	switch _, err = s.opts.DynamicAccounts.Transition(ctx, dynamic.ChangeRequest{Actor: user.Name}, a.Account, kind,
 		""); {
 	case errors.Is(err, dynamic.ErrNotFound):
-		return "", nil
+		return Result{}, nil
 	case errors.Is(err, dynamic.ErrInvalidState):
-		return err.Error(), nil
+		return failedResult(a.Account, reasoncode.Blocked, err.Error()), nil
 	}
-	return "", err
+	return Result{}, err
 }
 
 // finishRollback records the rollback of an account, if the account is back in its state from before the wave.
@@ -169,8 +171,8 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 	row, exists := rows[a.Account]
 	foreign := a.Revision == 0 && a.PlannedAction != intentActivate && !isCreatedByWave(row)
 	if exists && !foreign && (a.PlannedAction != intentActivate || row.State != string(dynamic.Inactive)) {
-		return Result{Name: a.Account, Reason: "the account is still being removed (" + row.State +
-			"); run the rollback again"}, nil
+		return failedResult(a.Account, reasoncode.Terminating, "the account is still being removed ("+row.State+
+			"); run the rollback again"), nil
 	}
 	if a.CachingSuspended {
 		if _, err := s.opts.Registry.ResumeAccount(ctx, a.Account); err != nil {
@@ -194,6 +196,7 @@ type AccountStatus struct {
 	store.WaveAccount
 
 	State, Reason, Placement string
+	ReasonCode               reasoncode.Code
 }
 
 // ListWaves returns the waves with the given IDs, newest first. If ids is empty, it returns the most recent waves, up
@@ -214,6 +217,7 @@ func (s *Service) ListWaves(ctx context.Context, ids []uint64, limit int) ([]Wav
 			account := AccountStatus{WaveAccount: a}
 			if row, exists := rows[a.Account]; exists && a.InWave {
 				account.State, account.Reason, account.Placement = row.State, row.Reason, row.Placement
+				account.ReasonCode = row.ReasonCode
 			}
 			status.Accounts = append(status.Accounts, account)
 		}

@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // sourceMigration is the source of dynamic accounts that were migrated from the Armory Scale Agent. Accounts from
@@ -84,6 +86,14 @@ type Result struct {
 	Succeeded bool
 	// Reason explains a failure, or adds detail to a success.
 	Reason string
+	// ReasonCode is empty for a success.
+	ReasonCode reasoncode.Code
+}
+
+const permissionDeniedReason = "requires the operator role, or the account-manager role for this account"
+
+func failedResult(name string, code reasoncode.Code, reason string) Result {
+	return Result{Name: name, Reason: reason, ReasonCode: code}
 }
 
 // Plan returns a step for every account that matches the scope's patterns.
@@ -201,14 +211,13 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 	for _, step := range steps {
 		switch {
 		case step.Status == Blocked:
-			results = append(results, Result{Name: step.Name, Reason: step.Problem + ". Fix: " + step.Fix})
+			results = append(results, failedResult(step.Name, step.ProblemCode, step.Problem+". Fix: "+step.Fix))
 			continue
 		case step.Status == NoChange:
 			results = append(results, Result{Name: step.Name, Succeeded: true, Reason: step.TargetState})
 			continue
 		case !user.CanChange(step.Name):
-			results = append(results,
-				Result{Name: step.Name, Reason: "requires the operator role, or the account-manager role for this account"})
+			results = append(results, failedResult(step.Name, reasoncode.PermissionDenied, permissionDeniedReason))
 			continue
 		}
 		if scope.MaxAccounts > 0 && migrated == scope.MaxAccounts {
@@ -251,11 +260,12 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 	}
 	_, exists := s.opts.DynamicAccounts.Get(step.Name)
 	if record.WaveID != id {
-		return Result{
-			Name:      step.Name,
-			Succeeded: record.Revision != 0 && exists,
-			Reason:    fmt.Sprintf("the account is already part of wave %d, which was started by another command", record.WaveID),
-		}, nil
+		reason := fmt.Sprintf("the account is already part of wave %d, which was started by another command",
+			record.WaveID)
+		if record.Revision != 0 && exists {
+			return Result{Name: step.Name, Succeeded: true, Reason: reason}, nil
+		}
+		return failedResult(step.Name, reasoncode.ConcurrentChange, reason), nil
 	}
 	if record.Revision != 0 && !exists { // The account was migrated and then deleted, so start over.
 		record.PlannedAction, record.CachingSuspended, record.Revision = step.intent, record.CachingSuspended ||
@@ -288,7 +298,8 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 			}
 		}
 		record.StatusMessage = err.Error()
-		return Result{Name: step.Name, Reason: err.Error()}, s.opts.Store.PutWaveAccount(ctx, record)
+		return failedResult(step.Name, cmp.Or(reasoncode.FromError(err), reasoncode.Failed), err.Error()),
+			s.opts.Store.PutWaveAccount(ctx, record)
 	}
 	record.Revision, record.StatusMessage = row.Revision, ""
 	return Result{Name: step.Name, Succeeded: true}, s.opts.Store.PutWaveAccount(ctx, record)
@@ -324,7 +335,7 @@ func (s *Service) startCaching(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
 	record, ok, err := s.findWaveRecord(ctx, name)
 	if err != nil || !ok {
-		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
+		return failedResult(name, reasoncode.ConcurrentChange, "the account was rolled back concurrently"), err
 	}
 	if _, err := s.opts.Registry.ResumeAccount(ctx, name); err != nil {
 		return Result{}, err

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/kubeconfig"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // Credentials are the credentials that Clouddriver resolved for a definition that refers to a file, a secret or the
@@ -28,7 +29,8 @@ type Credentials struct {
 }
 
 // errCredentialsNotReported means that the plugin has not yet sent the credentials that a definition refers to.
-var errCredentialsNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
+var errCredentialsNotReported = reasoncode.CredentialsUnavailable.Wrap(
+	errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin"))
 
 // externalCredentialsKey returns the JSON key by which a definition refers to external credentials. It returns "" if
 // the credentials are inline or missing.

@@ -1,12 +1,14 @@
 package scan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // These are values of the Source field of a dynamic account. sourceScan means that a scan found the account.
@@ -64,7 +66,8 @@ func (s *Scanner) importAccount(ctx context.Context, source Source, name, import
 		s.opts.Log.Warn("account was not imported and remains with the built-in Kubernetes provider", "account", name, "source", string(source),
 			"reason", err)
 	}
-	s.rejectedImports[source][name] = importRejection{origin, err.Error()}
+	s.rejectedImports[source][name] = importRejection{origin, err.Error(),
+		cmp.Or(reasoncode.FromError(err), reasoncode.InvalidConfiguration)}
 	return err.Error(), nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // SourceHealth is the outcome of this bridge's last scan of a source.
@@ -36,6 +37,7 @@ type summary struct {
 	Seen, Matching, Taken, Deleted, Waiting int
 	Refused                                 []RejectedAccount
 	Problem                                 string
+	ProblemCode                             reasoncode.Code
 }
 
 // Result describes the last scan of a source by any bridge.
@@ -66,7 +68,10 @@ func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
 }
 
 // RejectedAccount is an account that could not be imported.
-type RejectedAccount struct{ Name, Reason string }
+type RejectedAccount struct {
+	Name, Reason string
+	ReasonCode   reasoncode.Code
+}
 
 func (s *Scanner) storeSummary(ctx context.Context, source Source, f summary) error {
 	text, err := json.Marshal(f)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -68,7 +69,10 @@ type Scanner struct {
 
 // importRejection records why an account could not be imported. If the definition caused the failure, origin identifies
 // that version of the definition. For a transient failure, origin is "", and the import is retried.
-type importRejection struct{ origin, reason string }
+type importRejection struct {
+	origin, reason string
+	code           reasoncode.Code
+}
 
 // New returns a Scanner. Run starts the scans.
 func New(opts Options) *Scanner {
@@ -162,7 +166,8 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 		return nil
 	}
 	if err != nil {
-		return errors.Join(err, s.storeSummary(ctx, source, summary{Problem: err.Error()}))
+		return errors.Join(err, s.storeSummary(ctx, source,
+			summary{Problem: err.Error(), ProblemCode: reasoncode.ListFailed}))
 	}
 	s.mu.Lock()
 	if acquiredAt.Sub(s.lastScanStart[source]) > leaseDuration {
@@ -319,7 +324,8 @@ func (s *Scanner) rejectedAccounts(source Source) []RejectedAccount {
 		if len(list) == maxReportedRejections {
 			break
 		}
-		list = append(list, RejectedAccount{name, s.rejectedImports[source][name].reason})
+		r := s.rejectedImports[source][name]
+		list = append(list, RejectedAccount{name, r.reason, r.code})
 	}
 	return list
 }

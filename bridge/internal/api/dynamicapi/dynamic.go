@@ -345,11 +345,11 @@ func (d *DynamicAccountsHandler) listScanResults(ctx context.Context) ([]*adminv
 			Waiting:  count(f.Waiting),
 			Taken:    count(f.Taken),
 			Deleted:  count(f.Deleted),
-			Problem:  f.Problem,
-			Refused:  map[string]string{},
+			Problem:  f.Problem, ProblemCode: string(f.ProblemCode),
+			Refused: map[string]string{}, RefusedCodes: map[string]string{},
 		}
 		for _, r := range f.Refused {
-			msg.Refused[r.Name] = r.Reason
+			msg.Refused[r.Name], msg.RefusedCodes[r.Name] = r.Reason, string(r.ReasonCode)
 		}
 		list = append(list, msg)
 	}

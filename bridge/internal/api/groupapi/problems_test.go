@@ -55,3 +55,32 @@ func TestPartialRollout_IsAProblemOnlyWithFailuresAndNeverAWarning(t *testing.T)
 		}
 	}
 }
+
+func TestRollbackToProto_MemberHasCodeOfFirstProblem(t *testing.T) {
+	kept := rollback.ObjectResult{State: rollback.Kept, ReasonCode: reasoncode.HoldsData}
+	edited := rollback.ObjectResult{State: rollback.Skipped, ReasonCode: reasoncode.ConcurrentChange}
+	for want, m := range map[string]rollback.MemberResult{
+		"":                 {Objects: []rollback.ObjectResult{kept}},
+		"ConcurrentChange": {Objects: []rollback.ObjectResult{kept, edited}},
+		"Frozen":           {Objects: []rollback.ObjectResult{edited}, ReasonCode: reasoncode.Frozen},
+	} {
+		message := rollbackToProto("shops", &rollback.Report{Members: []rollback.MemberResult{m}})
+		if got := message.GetMembers()[0].GetReasonCode(); got != want {
+			t.Errorf("code = %q, want %q", got, want)
+		}
+	}
+}
+
+func TestRolloutWarning_HasCodeOfRolloutOrIncompleteRollback(t *testing.T) {
+	complete, incomplete := &rollback.Report{State: rollback.Complete}, &rollback.Report{State: rollback.Incomplete}
+	for want, status := range map[reasoncode.Code]rolloutstatus.Status{
+		reasoncode.Paused:             {State: "running", ReasonCode: reasoncode.Paused},
+		reasoncode.Aborted:            {State: "stopped", ReasonCode: reasoncode.Aborted},
+		reasoncode.MembersFailed:      {State: "stopped", ReasonCode: reasoncode.MembersFailed, Rollback: complete},
+		reasoncode.RollbackIncomplete: {State: "complete", ReasonCode: reasoncode.Succeeded, Rollback: incomplete},
+	} {
+		if warning, _ := rolloutWarning(status); warning.Code != want {
+			t.Errorf("code = %q, want %q", warning.Code, want)
+		}
+	}
+}

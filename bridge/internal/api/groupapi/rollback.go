@@ -42,6 +42,9 @@ func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollbac
 		member := &adminv1.Rollback_Member{Account: m.Name, State: string(m.State), Reason: m.Reason,
 			ReasonCode: string(m.ReasonCode), FromEarlierRun: m.IsFromEarlierRun}
 		for _, o := range m.Objects {
+			if member.GetReasonCode() == "" && o.IsProblem() {
+				member.ReasonCode = string(o.ReasonCode)
+			}
 			member.Resources = append(member.Resources, &adminv1.Rollback_Resource{Kind: plan.NormalizeKind(o.Ref.Kind),
 				Namespace: o.Ref.Namespace, Name: o.Ref.Name, State: string(o.State), Reason: o.Reason,
 				ReasonCode: string(o.ReasonCode), FromEarlierRun: o.IsFromEarlierRun})

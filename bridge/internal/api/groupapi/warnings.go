@@ -41,11 +41,13 @@ type History interface {
 }
 
 // Warning describes a rollout that needs attention, and the command to run next.
-type Warning struct{ Text, Fix string }
+type Warning struct {
+	Text, Fix string
+	Code      reasoncode.Code
+}
 
 // RolloutWarnings returns the stopped, interrupted and paused rollouts that no later rollout has resolved, newest
-// first. The number of queries does not depend on the number of groups. A partial rollout counts as a success, because
-// a warning changes the exit code of "fairlead status".
+// first. The number of queries does not depend on the number of groups. A partial rollout counts as a success.
 func RolloutWarnings(ctx context.Context, groups *group.Groups, history History) (warnings []Warning, err error) {
 	halted, err := findUnresolvedRollouts(ctx, groups, warningTTL, history.HaltedRollouts, history.SucceededRollouts)
 	if err != nil {
@@ -104,14 +106,17 @@ func findUnresolvedRollouts(ctx context.Context, groups *group.Groups, window ti
 
 func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 	subject := fmt.Sprintf("group %q: rollout %s (%s %s)", s.Group, s.ID, s.Verb, s.Target)
-	arguments := rolloutArguments(s)
+	arguments, code := rolloutArguments(s), s.ReasonCode
+	if s.Rollback != nil && s.Rollback.State == rollback.Incomplete {
+		code = reasoncode.RollbackIncomplete
+	}
 	switch outcome := rollout.Outcome(s.State); {
 	case s.Rollback != nil && outcome.Succeeded() && s.Rollback.State == rollback.Incomplete:
-		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
+		return Warning{Text: subject + ": " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments), Code: code}, true
 	case s.ReasonCode == reasoncode.Paused:
 		return Warning{
-			Text: subject + " is " + s.Reason,
-			Fix:  `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
+			Text: subject + " is " + s.Reason, Code: code,
+			Fix: `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
 		}, true
 	case outcome == rollout.Running || outcome == rollout.Rejected || outcome.Succeeded():
 		return Warning{}, false
@@ -126,11 +131,11 @@ func rolloutWarning(s rolloutstatus.Status) (_ Warning, found bool) {
 		text += "; " + s.Members[i].Name + ": " + s.Members[i].Reason
 	}
 	if s.Rollback != nil {
-		return Warning{Text: text + "; " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments)}, true
+		return Warning{Text: text + "; " + s.Rollback.Summary(), Fix: rollbackFix(s, arguments), Code: code}, true
 	}
 	return Warning{
-		Text: text,
-		Fix:  `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
+		Text: text, Code: code,
+		Fix: `run "fairlead group show ` + arguments + `" to see what changed, then roll back or deploy again`,
 	}, true
 }
 
@@ -157,6 +162,7 @@ func overflowWarning(rest []store.RolloutSummary) Warning {
 	}
 	listed := english.List(names, maxWarnings)
 	return Warning{
+		Code: reasoncode.Degraded,
 		Text: fmt.Sprintf("older rollouts are also stopped, interrupted or paused (%d in %s)", len(rest), listed),
 		Fix:  `run "fairlead group show GROUP" for each group`,
 	}

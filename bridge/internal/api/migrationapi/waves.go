@@ -100,10 +100,10 @@ func (a *WavesHandler) PlanMigration(ctx context.Context,
 			Becomes: step.TargetState,
 			Zone:    step.Zone,
 			Verdict: string(step.Status),
-			Problem: step.Problem,
-			Fix:     step.Fix,
-			Notes:   step.Notes,
-			Secret:  secret,
+			Problem: step.Problem, ProblemCode: string(step.ProblemCode),
+			Fix:    step.Fix,
+			Notes:  step.Notes,
+			Secret: secret,
 		})
 	}
 	return connect.NewResponse(response), nil
@@ -157,7 +157,8 @@ func userFromContext(ctx context.Context) migration.User {
 
 func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResult) {
 	for _, r := range list {
-		messages = append(messages, &adminv1.MigrationResult{Account: r.Name, Done: r.Succeeded, Reason: r.Reason})
+		messages = append(messages, &adminv1.MigrationResult{Account: r.Name, Done: r.Succeeded, Reason: r.Reason,
+			ReasonCode: string(r.ReasonCode)})
 	}
 	return messages
 }
@@ -188,10 +189,10 @@ func (a *WavesHandler) ListWaves(ctx context.Context,
 				TakenBack: !a.InWave,
 				Prepared:  a.CachingSuspended,
 				State:     a.State,
-				Reason:    a.Reason,
-				Place:     a.Placement,
-				Note:      a.StatusMessage,
-				Changed:   respond.TimestampFromMillis(a.UpdatedAt),
+				Reason:    a.Reason, ReasonCode: string(a.ReasonCode),
+				Place:   a.Placement,
+				Note:    a.StatusMessage,
+				Changed: respond.TimestampFromMillis(a.UpdatedAt),
 			})
 		}
 		response.Waves = append(response.Waves, wave)

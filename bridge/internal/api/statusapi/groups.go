@@ -27,20 +27,21 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	}
 	groups := &doctor.GroupsStatus{}
 	if reason := groupapi.BreakerReason(ctx, s.Groups.Guard.Breaker); reason != "" {
-		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Text: reason, Code: reasoncode.Paused,
+		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
+			Text: reason, Code: reasoncode.CircuitBreakerOpen,
 			Fix: `rollouts are rejected meanwhile; run "fairlead operations --outcome failed" to find the cause`})
 	}
 	for _, state := range groupapi.VisibleStates(ctx, s.Groups) {
-		if state.HiddenProblem.Reason != "" {
-			groups.UnavailableReasons = append(groups.UnavailableReasons,
-				fmt.Sprintf("group %q: %s", state.Name, state.HiddenProblem.Reason))
+		if p := state.HiddenProblem; p.Reason != "" {
+			groups.HiddenFindings = append(groups.HiddenFindings,
+				doctor.Finding{Code: p.ReasonCode, Text: fmt.Sprintf("group %q: %s", state.Name, p.Reason)})
 		}
 		if s.Groups.Guard.DescribeFreeze(state.Name) != "" {
 			groups.FrozenGroups = append(groups.FrozenGroups, state.Name)
 		}
 		if state.WaveProblem.Reason != "" {
 			groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{
-				Code: reasoncode.InvalidConfiguration,
+				Code: state.WaveProblem.ReasonCode,
 				Text: fmt.Sprintf("group %q: %s", state.Name, state.WaveProblem.Reason),
 				Fix:  "until then, every rollout of the group fails without changing anything",
 			})
@@ -54,26 +55,26 @@ func (s *StatusHandler) checkGroups(ctx context.Context) *doctor.GroupsStatus {
 	defer cancel()
 	warnings, err := groupapi.RolloutWarnings(ctx, s.Groups, s.Store)
 	for _, w := range warnings {
-		groups.RolloutFindings = append(groups.RolloutFindings,
-			doctor.Finding{Code: reasoncode.Degraded, Text: w.Text, Fix: w.Fix})
+		groups.RolloutFindings = append(groups.RolloutFindings, doctor.Finding{Code: w.Code, Text: w.Text, Fix: w.Fix})
 	}
 	groups.RolloutsErr = err
 	return groups
 }
 
 // groupProblems returns the result of checkGroups as lines for "fairlead status".
-func (s *StatusHandler) groupProblems(ctx context.Context) []string {
+func (s *StatusHandler) groupProblems(ctx context.Context) []doctor.Finding {
 	groups := s.checkGroups(ctx)
 	if groups == nil {
 		return nil
 	}
-	problems := groups.UnavailableReasons
+	problems := groups.HiddenFindings
 	for _, f := range groups.RolloutFindings {
-		problems = append(problems, f.Text+"; "+f.Fix)
+		problems = append(problems, doctor.Finding{Code: f.Code, Text: f.Text + "; " + f.Fix})
 	}
 	// An unavailable database is already reported as a problem of the bridge.
 	if err := groups.RolloutsErr; err != nil && !errors.Is(err, errDatabaseUnavailable) {
-		problems = append(problems, "cannot check rollouts: "+err.Error())
+		problems = append(problems,
+			doctor.Finding{Code: reasoncode.RequestFailed, Text: "cannot check rollouts: " + err.Error()})
 	}
 	return problems
 }

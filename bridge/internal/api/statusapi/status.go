@@ -3,6 +3,7 @@
 package statusapi
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 	"github.com/fairlead/fairlead/bridge/internal/cache"
 	"github.com/fairlead/fairlead/bridge/internal/config"
+	"github.com/fairlead/fairlead/bridge/internal/doctor"
 	"github.com/fairlead/fairlead/bridge/internal/group"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/identity"
@@ -28,6 +30,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/session/directory"
 	"github.com/fairlead/fairlead/bridge/internal/status"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/logs"
 )
@@ -74,9 +77,9 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		AgentsAddress: s.Trust.AgentsAddress(), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
 	}
-	bridgeProblems, starting := s.Monitor.BridgeProblems(), []string(nil)
+	bridgeProblems, starting := s.Monitor.BridgeProblems(), []doctor.Finding(nil)
 	if ready, reason := s.Monitor.Readiness(); !ready {
-		starting = []string{reason}
+		starting = []doctor.Finding{{Code: reasoncode.NotReady, Text: reason}}
 	}
 	if !visibility.IsLimited() {
 		keys := s.Keyring.KeyIDs()
@@ -84,25 +87,30 @@ func (s *StatusHandler) GetStatus(ctx context.Context,
 		response.RowsWritten, response.LinksWritten = s.Cache.CommittedTotals()
 		response.Operations = s.Runner.Count()
 	} else if len(bridgeProblems) > 0 { // The problems of a bridge can name agents and accounts.
-		bridgeProblems = []string{`the bridge is degraded; ask an operator to run "fairlead doctor"`}
+		bridgeProblems = []doctor.Finding{
+			{Code: reasoncode.Degraded, Text: `the bridge is degraded; ask an operator to run "fairlead doctor"`}}
 	}
-	response.PollProblems = s.listPollProblems(visibility)
-	response.Problems = slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility), response.PollProblems,
-		starting, s.groupProblems(ctx))
+	problems := slices.Concat(bridgeProblems, s.Monitor.AccountProblems(visibility))
+	for _, p := range s.Polls.ProblemsOf(visibility.Includes) {
+		problems = append(problems, doctor.Finding{Code: p.Code, Text: p.String()})
+		response.PollProblems = append(response.PollProblems, p.String())
+	}
+	response.Problems, response.ProblemCodes = formatProblems(slices.Concat(problems, starting, s.groupProblems(ctx)))
 	response.Bridges = s.listBridges(slices.Concat(bridgeProblems, starting))
 	return connect.NewResponse(response), nil
 }
 
-// listPollProblems returns the problems with Clouddriver's polls of the visible accounts.
-func (s *StatusHandler) listPollProblems(visibility identity.Visibility) (list []string) {
-	for _, p := range s.Polls.ProblemsOf(visibility.Includes) {
-		list = append(list, p.String())
+// formatProblems returns the text and the reason code of each problem.
+func formatProblems(problems []doctor.Finding) (texts, codes []string) {
+	for _, p := range problems {
+		texts, codes = append(texts, p.Text), append(codes, string(cmp.Or(p.Code, reasoncode.Unknown)))
 	}
-	return list
+	return texts, codes
 }
 
 // listBridges returns this bridge, followed by the other running bridges in sorted order.
-func (s *StatusHandler) listBridges(problems []string) []*adminv1.Bridge {
+func (s *StatusHandler) listBridges(findings []doctor.Finding) []*adminv1.Bridge {
+	problems, _ := formatProblems(findings)
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.StartedAt),
 		Problems: problems}}
 	for _, b := range s.Directory.OtherBridges() {

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/internal/english"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -198,15 +199,15 @@ func (w *adoptRun) buildResults(plan *adminv1.PlanMigrationResponse) *adminv1.Ap
 		r := &adminv1.MigrationResult{Account: s.GetAccount()}
 		switch name := s.GetAccount(); {
 		case slices.Contains(w.unverifiedAccounts, name):
-			r.Reason = "migrated but not yet verified"
+			r.Reason, r.ReasonCode = "migrated but not yet verified", string(reasoncode.Unverified)
 		case slices.Contains(w.deactivatedAccounts, name):
-			r.Reason = "the account is deactivated"
+			r.Reason, r.ReasonCode = "the account is deactivated", string(reasoncode.Deactivated)
 		case w.verifiedAccounts[name] || s.GetVerdict() == "here":
 			r.Done = true
 		case s.GetProblem() != "":
-			r.Reason = s.GetProblem() + ". Fix: " + s.GetFix()
+			r.Reason, r.ReasonCode = s.GetProblem()+". Fix: "+s.GetFix(), s.GetProblemCode()
 		default:
-			r.Reason = "not migrated yet"
+			r.Reason, r.ReasonCode = "not migrated yet", string(reasoncode.NotStarted)
 		}
 		response.Results = append(response.Results, r)
 	}

@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -88,6 +90,9 @@ func printApplyResults(o *cmdutil.Options, c *cobra.Command, applied *adminv1.Ap
 			}
 			labels[r.GetAccount()] = result
 			r.Done = r.GetDone() && (result == statusUsable || result == statusPrepared || result == statusStored)
+			if !r.GetDone() {
+				r.ReasonCode = cmp.Or(r.GetReasonCode(), a.GetReasonCode(), string(reasoncode.NotReady))
+			}
 		case r.GetDone():
 			labels[r.GetAccount()] = planStatusLabel("here")
 		default:

@@ -25,6 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/identity/sso"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/textfile"
 	"github.com/fairlead/fairlead/proto/certfile"
 	"github.com/fairlead/fairlead/proto/proof"
@@ -331,7 +332,7 @@ func (t *Manager) AgentsAddress() string {
 }
 
 // Problems describes problems with the configured certificate files.
-func (t *Manager) Problems() (list []string) {
+func (t *Manager) Problems() (list []error) {
 	for _, p := range []struct {
 		section, whose string
 		pair           *certfile.Pair
@@ -340,17 +341,21 @@ func (t *Manager) Problems() (list []string) {
 			continue
 		}
 		if err := p.pair.Problem(); err != nil {
-			list = append(list, fmt.Sprintf(
-				"cannot reload %s.tls.certFile and keyFile, so the previous certificate is still in use: %v", p.section, err))
+			list = append(list, fmt.Errorf(
+				"cannot reload %s.tls.certFile and keyFile, so the previous certificate is still in use: %w",
+				p.section, err))
 		}
 		if remaining := time.Until(p.pair.Get().Leaf.NotAfter); remaining < 72*time.Hour {
-			list = append(list, fmt.Sprintf("the certificate in %s.tls.certFile expires in %s, after which %s cannot connect",
-				p.section, remaining.Round(time.Minute), p.whose))
+			list = append(list, reasoncode.Expiring.Wrap(fmt.Errorf(
+				"the certificate in %s.tls.certFile expires in %s, after which %s cannot connect",
+				p.section, remaining.Round(time.Minute), p.whose)))
 		}
 	}
 	for _, section := range []string{"agents", "plugin"} {
 		if g := t.clientCAs[section]; g != nil {
-			list = append(list, g.Problems(section+".tls.clientCaFile", section+".tls.clientCrlFile")...)
+			for _, problem := range g.Problems(section+".tls.clientCaFile", section+".tls.clientCrlFile") {
+				list = append(list, errors.New(problem))
+			}
 		}
 	}
 	return list
