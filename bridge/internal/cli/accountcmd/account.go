@@ -15,6 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/accounthealth"
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 	"github.com/fairlead/fairlead/bridge/internal/cli/output"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -80,7 +81,11 @@ func printAccount(o *cmdutil.Options, w io.Writer, r *adminv1.GetAccountResponse
 	case a.GetPolling():
 		output.PrintRow(w, "CACHE MODE", "polling")
 	case len(live)+len(pending) == 0 && a.GetState() == "connected":
-		output.PrintRow(w, "KINDS PENDING", "unknown; run this command against the bridge that caches the account")
+		text := "unknown"
+		if code := reasoncode.Code(a.GetProblemCode()); code == "" || code.IsListFailure() {
+			text += "; run this command against the bridge that caches the account"
+		}
+		output.PrintRow(w, "KINDS PENDING", text)
 	default:
 		output.PrintRow(w, "KINDS LIVE", strings.Join(live, ", "))
 		output.PrintRow(w, "KINDS PENDING", strings.Join(pending, ", "))
