@@ -97,3 +97,10 @@ func TestParseGroup_NamesInvalidField(t *testing.T) {
 		}
 	}
 }
+
+func TestParseGroup_ReportsInvalidOverridePatternOnce(t *testing.T) {
+	_, err := ParseGroup(`{"name":"eu","accounts":["eu-*"],"overrides":[{"accounts":[""],"values":{"a":1}}]}`)
+	if want := "overrides[0].accounts: pattern must not be empty"; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}

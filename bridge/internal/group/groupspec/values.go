@@ -194,9 +194,6 @@ func (s *Spec) validateValues() (problems []*FieldError) {
 		if len(o.Accounts) == 0 && len(o.Labels) == 0 {
 			add(key, `an override needs "accounts" or "labels"; put the values for all members in the group's "values"`)
 		}
-		if err := glob.ValidateAccountPatterns(o.Accounts); err != nil && len(o.Accounts) > 0 {
-			add(key, "%v", err)
-		}
 		if err := labels.Validate(o.Labels); err != nil {
 			add(key, "%v", err)
 		}
