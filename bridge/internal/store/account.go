@@ -81,33 +81,23 @@ func (s *Store) AccountsDigest(ctx context.Context) (digest string, err error) {
 // Accounts returns the accounts with the given names. It skips names that do not exist.
 func (s *Store) Accounts(ctx context.Context, names []string) ([]Account, error) {
 	var list []Account
-	for len(names) > 0 {
-		n := min(len(names), 500)
+	for part := range slices.Chunk(names, 500) {
 		rows, err := s.db.QueryContext(ctx,
 			statement{text: `SELECT name, declaration, facts, agent, last_seen, removing, revision FROM {table} WHERE name IN ({list})`}.
-				render("fairlead_account", "?", n), toArgs(names[:n])...)
+				render("fairlead_account", "?", len(part)), toArgs(part)...)
 		if err != nil {
 			return nil, fmt.Errorf("cannot list accounts: %w", err)
 		}
-		if list, err = collectAccounts(list, rows); err != nil {
+		found, err := scanList(rows, func(a *Account) []any {
+			return []any{&a.Name, &a.DeclarationJSON, &a.ClusterInfoJSON, &a.Agent, &a.LastSeenAt,
+				&a.RemovalInProgress, &a.Revision}
+		})
+		if err != nil {
 			return nil, err
 		}
-		names = names[n:]
+		list = append(list, found...)
 	}
 	return list, nil
-}
-
-func collectAccounts(list []Account, rows *sql.Rows) ([]Account, error) {
-	defer rows.Close()
-	for rows.Next() {
-		var a Account
-		if err := rows.Scan(&a.Name, &a.DeclarationJSON, &a.ClusterInfoJSON, &a.Agent, &a.LastSeenAt,
-			&a.RemovalInProgress, &a.Revision); err != nil {
-			return nil, err
-		}
-		list = append(list, a)
-	}
-	return list, rows.Err()
 }
 
 // nextRevisionExpression is the SQL expression for an account's next revision. Revisions never decrease, even if an
@@ -187,16 +177,14 @@ func (s *Store) putAccount(ctx context.Context, name, declaration, agent string,
 		if err := s.checkAdmission(ctx, tx, name, admission); err != nil {
 			return err
 		}
-		result, err := tx.ExecContext(ctx,
+		n, err := execRowsAffected(ctx, tx,
 			`UPDATE fairlead_account SET declaration = ?, agent = ?, removing = FALSE, revision = `+nextRevisionExpression+
 				` WHERE name = ?`,
 			declaration, agent, name)
 		if err != nil {
 			return err
 		}
-		if n, err := result.RowsAffected(); err != nil {
-			return err
-		} else if n == 0 {
+		if n == 0 {
 			if _, err := tx.ExecContext(ctx, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
  VALUES (?, ?, ?, '{}', ?, 0, FALSE, `+nowExpression+`)`, name, FoldAccountName(name), declaration, agent); err != nil {
 				return err

@@ -65,17 +65,10 @@ func (s *Store) AuditEntries(ctx context.Context, f AuditFilter) ([]AuditEntry, 
 	if err != nil {
 		return nil, fmt.Errorf("cannot list audit entries: %w", err)
 	}
-	defer rows.Close()
-	var list []AuditEntry
-	for rows.Next() {
-		var a AuditEntry
-		if err := rows.Scan(&a.ID, &a.At, &a.Actor, &a.Role, &a.Remote, &a.Bridge, &a.Action, &a.Target, &a.Detail,
-			&a.Outcome, &a.OutcomeCode, &a.DryRun, &a.NoWait, &a.RolloutID); err != nil {
-			return nil, err
-		}
-		list = append(list, a)
-	}
-	return list, rows.Err()
+	return scanList(rows, func(a *AuditEntry) []any {
+		return []any{&a.ID, &a.At, &a.Actor, &a.Role, &a.Remote, &a.Bridge, &a.Action, &a.Target, &a.Detail,
+			&a.Outcome, &a.OutcomeCode, &a.DryRun, &a.NoWait, &a.RolloutID}
+	})
 }
 
 // PruneAuditEntries deletes at most limit entries that are older than age milliseconds. The query uses the index

@@ -81,17 +81,10 @@ func (s *Store) Bridges(ctx context.Context) ([]Bridge, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridges: %w", err)
 	}
-	defer rows.Close()
-	var list []Bridge
-	for rows.Next() {
-		var b Bridge
-		if err := rows.Scan(&b.Name, &b.Version, &b.Address, &b.AgentAddress, &b.StartedAt,
-			&b.HeartbeatAgeMillis); err != nil {
-			return nil, err
-		}
-		list = append(list, b)
-	}
-	return list, rows.Err()
+	return scanList(rows, func(b *Bridge) []any {
+		return []any{&b.Name, &b.Version, &b.Address, &b.AgentAddress, &b.StartedAt,
+			&b.HeartbeatAgeMillis}
+	})
 }
 
 // endSessions deletes the rows of fairlead_session that match condition, which refers to that table as s. It sets the

@@ -219,16 +219,9 @@ func collectRows(table, account string, rows *sql.Rows, err error) ([]Row, error
 	if err != nil {
 		return nil, fmt.Errorf("cannot read rows of account %q in %s: %w", account, table, err)
 	}
-	defer rows.Close()
-	var list []Row
-	for rows.Next() {
-		var r Row
-		if err := rows.Scan(&r.ID, &r.CachingAgent); err != nil {
-			return nil, err
-		}
-		list = append(list, r)
-	}
-	return list, rows.Err()
+	return scanList(rows, func(r *Row) []any {
+		return []any{&r.ID, &r.CachingAgent}
+	})
 }
 
 // LinksOfAccount lists up to limit of the account's links to relType in a table, under any caching agent name. It sets

@@ -359,20 +359,3 @@ func toArgs[T any](list []T) []any {
 	}
 	return out
 }
-
-// collectStrings reads a single-column result. It accepts the return values of a query directly.
-func collectStrings(rows *sql.Rows, err error) ([]string, error) {
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var list []string
-	for rows.Next() {
-		var s string
-		if err := rows.Scan(&s); err != nil {
-			return nil, err
-		}
-		list = append(list, s)
-	}
-	return list, rows.Err()
-}

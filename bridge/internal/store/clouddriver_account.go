@@ -39,15 +39,10 @@ func KubeconfigPlaceholder(name string) string { return "fairlead-sealed:" + nam
 
 // FindClouddriverAccountsContaining returns the names of the accounts in Clouddriver's account storage whose body
 // contains reference.
-func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference string) (names []string, err error) {
-	err = s.eachRow(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND `+
+func (s *Store) FindClouddriverAccountsContaining(ctx context.Context, reference string) ([]string, error) {
+	names, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM accounts WHERE type = 'kubernetes' AND `+
 		s.pick("LOCATE(?, body)", "strpos(body::text, ?)")+` > 0 ORDER BY id`,
-		[]any{reference}, func(rows *sql.Rows) error {
-			var name string
-			err := rows.Scan(&name)
-			names = append(names, name)
-			return err
-		})
+		reference))
 	if IsNoTable(err) {
 		return nil, nil
 	}
@@ -71,13 +66,9 @@ func (s *Store) ReplaceClouddriverAccount(ctx context.Context, previous Clouddri
 	placeholder *string) (replaced bool, err error) {
 	err = s.runTransactionWithRetry(ctx, func(tx *sql.Tx) error {
 		replaced = false // Reset the result, because the transaction may be a retry.
-		updated, err := tx.ExecContext(ctx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
+		n, err := execRowsAffected(ctx, tx, `UPDATE accounts SET body = ?, last_modified_at = GREATEST(`+nowExpression+
 			`, last_modified_at + 1), last_modified_by = ? WHERE id = ? AND BINARY id = ? AND type = 'kubernetes' AND last_modified_at = ?`,
 			string(body), actor, previous.Name, previous.Name, previous.ModifiedAt)
-		if err != nil {
-			return err
-		}
-		n, err := updated.RowsAffected()
 		if err != nil || n == 0 {
 			return err
 		}

@@ -66,17 +66,8 @@ func (s *Store) DynamicAccountVersions(ctx context.Context) (versions map[string
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read dynamic account versions: %w", err)
 	}
-	defer rows.Close()
-	versions = map[string]uint64{}
-	for rows.Next() {
-		var name string
-		var version uint64
-		if err := rows.Scan(&name, &version); err != nil {
-			return nil, 0, err
-		}
-		versions[name] = version
-	}
-	return versions, clock, rows.Err()
+	versions, err = scanMap[uint64](rows)
+	return versions, clock, err
 }
 
 // DynamicAccountsDigest returns a checksum that changes whenever the result of DynamicAccountVersions or

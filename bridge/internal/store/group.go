@@ -47,13 +47,10 @@ type Group struct {
 }
 
 // Groups lists the groups that users created at run time, sorted by name.
-func (s *Store) Groups(ctx context.Context) (list []Group, err error) {
-	err = s.eachRow(ctx, `SELECT name, definition, actor, since FROM fairlead_group ORDER BY name`, nil,
-		func(rows *sql.Rows) error {
-			var g Group
-			err := rows.Scan(&g.Name, &g.Definition, &g.UpdatedBy, &g.UpdatedAt)
-			list = append(list, g)
-			return err
+func (s *Store) Groups(ctx context.Context) ([]Group, error) {
+	list, err := queryList(ctx, s, `SELECT name, definition, actor, since FROM fairlead_group ORDER BY name`, nil,
+		func(g *Group) []any {
+			return []any{&g.Name, &g.Definition, &g.UpdatedBy, &g.UpdatedAt}
 		})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list groups: %w", err)

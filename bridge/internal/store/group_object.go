@@ -77,15 +77,17 @@ func (s *Store) DeleteGroupObject(ctx context.Context, group, object string) err
 
 // GroupObjects returns up to limit of a group's most recently applied objects, oldest first.
 func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list []GroupObject, err error) {
-	err = s.eachRow(ctx, `SELECT object, sealed, scaled, stale, user, told FROM
+	return s.queryGroupObjects(ctx, group, `SELECT object, sealed, scaled, stale, user, told FROM
  (SELECT * FROM fairlead_group_object WHERE grp = ? ORDER BY told DESC, object LIMIT ?) latest ORDER BY told, object`,
-		[]any{group, limit}, func(rows *sql.Rows) error {
-			o := GroupObject{Group: group}
-			err := rows.Scan(&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User,
-				&o.AppliedAt)
-			list = append(list, o)
-			return err
-		})
+		limit)
+}
+
+// queryGroupObjects runs a query whose first parameter is the group.
+func (s *Store) queryGroupObjects(ctx context.Context, group, query string, args ...any) ([]GroupObject, error) {
+	list, err := queryList(ctx, s, query, append([]any{group}, args...), func(o *GroupObject) []any {
+		o.Group = group
+		return []any{&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User, &o.AppliedAt}
+	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
 	}
@@ -98,13 +100,9 @@ func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name st
 	const pageSize = 500
 	var last GroupObject
 	for {
-		var page []GroupObject
-		err := s.eachRow(ctx, `SELECT grp, object FROM fairlead_group_object WHERE grp > ? OR grp = ? AND object > ?
- ORDER BY grp, object LIMIT ?`, []any{last.Group, last.Group, last.Object, pageSize}, func(rows *sql.Rows) error {
-			var o GroupObject
-			err := rows.Scan(&o.Group, &o.Object)
-			page = append(page, o)
-			return err
+		page, err := queryList(ctx, s, `SELECT grp, object FROM fairlead_group_object WHERE grp > ? OR grp = ? AND object > ?
+ ORDER BY grp, object LIMIT ?`, []any{last.Group, last.Group, last.Object, pageSize}, func(o *GroupObject) []any {
+			return []any{&o.Group, &o.Object}
 		})
 		if err != nil {
 			return fmt.Errorf("cannot list group resources: %w", err)

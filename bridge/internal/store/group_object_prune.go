@@ -23,15 +23,8 @@ var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
 // objects. Other objects expire only if their group is neither stored nor in activeGroups. No statement deletes more
 // than limit rows. The queries use the index grp_told_idx.
 func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error {
-	var candidates []string
-	err := s.eachRow(ctx, `SELECT grp FROM fairlead_group_object GROUP BY grp
- HAVING COUNT(*) > ? OR MIN(told) < `+nowExpression+` - ?`, []any{maxGroupObjectsWithVersions, age.Milliseconds()},
-		func(rows *sql.Rows) error {
-			var group string
-			err := rows.Scan(&group)
-			candidates = append(candidates, group)
-			return err
-		})
+	candidates, err := collectStrings(s.db.QueryContext(ctx, `SELECT grp FROM fairlead_group_object GROUP BY grp
+ HAVING COUNT(*) > ? OR MIN(told) < `+nowExpression+` - ?`, maxGroupObjectsWithVersions, age.Milliseconds()))
 	if err != nil {
 		return fmt.Errorf("cannot count group resources: %w", err)
 	}

@@ -2,8 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
-	"fmt"
 	"slices"
 )
 
@@ -27,21 +25,12 @@ var (
 // key.
 func (s *Store) FindGroupObjects(ctx context.Context, group string, keys []string) (list []GroupObject, err error) {
 	for batch := range slices.Chunk(keys, maxStatementRows) {
-		args := []any{group}
-		for _, key := range batch {
-			args = append(args, key)
-		}
 		query := findGroupObjectsStmt.render("fairlead_group_object", "?", len(batch))
-		err := s.eachRow(ctx, query, args, func(rows *sql.Rows) error {
-			o := GroupObject{Group: group}
-			err := rows.Scan(&o.Object, &o.EncryptedManifest, &o.Replicas, &o.UntrackedChangeCount, &o.User,
-				&o.AppliedAt)
-			list = append(list, o)
-			return err
-		})
+		found, err := s.queryGroupObjects(ctx, group, query, toArgs(batch)...)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the resources of group %s: %w", group, err)
+			return nil, err
 		}
+		list = append(list, found...)
 	}
 	return list, nil
 }

@@ -332,17 +332,3 @@ func execRowsAffected(ctx context.Context, db sqlExecutor, text string, args ...
 type sqlExecutor interface {
 	ExecContext(ctx context.Context, text string, args ...any) (sql.Result, error)
 }
-
-func (s *Store) eachRow(ctx context.Context, query string, args []any, visit func(*sql.Rows) error) error {
-	rows, err := s.db.QueryContext(ctx, query, args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := visit(rows); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
-}

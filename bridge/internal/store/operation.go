@@ -275,16 +275,9 @@ func (s *Store) OperationModes(ctx context.Context) ([]OperationMode, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list operation modes: %w", err)
 	}
-	defer rows.Close()
-	var list []OperationMode
-	for rows.Next() {
-		var m OperationMode
-		if err := rows.Scan(&m.Pattern, &m.Mode, &m.SetAt); err != nil {
-			return nil, err
-		}
-		list = append(list, m)
-	}
-	return list, rows.Err()
+	return scanList(rows, func(m *OperationMode) []any {
+		return []any{&m.Pattern, &m.Mode, &m.SetAt}
+	})
 }
 
 // SetOperationMode sets the mode of an account pattern. An empty mode deletes the override.

@@ -83,15 +83,5 @@ func (s *Store) queryAccountTimes(ctx context.Context, action, query string) (ma
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", action, err)
 	}
-	defer rows.Close()
-	times := map[string]int64{}
-	for rows.Next() {
-		var account string
-		var since int64
-		if err := rows.Scan(&account, &since); err != nil {
-			return nil, err
-		}
-		times[account] = since
-	}
-	return times, rows.Err()
+	return scanMap[int64](rows)
 }

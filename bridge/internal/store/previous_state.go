@@ -109,11 +109,9 @@ func (s *Store) PutPreviousStates(ctx context.Context, states []PreviousState) e
 
 // PreviousStates returns the rows of one account in a rollout, ordered by part. The query uses the primary key.
 func (s *Store) PreviousStates(ctx context.Context, id, account string) (list []PreviousState, err error) {
-	err = s.eachRow(ctx, previousStatesStmt.text, []any{id, account}, func(rows *sql.Rows) error {
-		p := PreviousState{RolloutID: id, Account: account}
-		err := rows.Scan(&p.Part, &p.Group, &p.Encrypted)
-		list = append(list, p)
-		return err
+	list, err = queryList(ctx, s, previousStatesStmt.text, []any{id, account}, func(p *PreviousState) []any {
+		p.RolloutID, p.Account = id, account
+		return []any{&p.Part, &p.Group, &p.Encrypted}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the previous state of rollout %s: %w", id, err)
@@ -164,15 +162,11 @@ func (s *Store) eachEncryptedPreviousState(ctx context.Context, visit func(name 
 	const pageSize, maxPagedRowBytes = 500, 32 << 10
 	var last PreviousState
 	for {
-		var page []PreviousState
-		err := s.eachRow(ctx, previousStatePageStmt.text,
+		page, err := queryList(ctx, s, previousStatePageStmt.text,
 			[]any{maxPagedRowBytes, last.RolloutID, last.RolloutID, last.Account, last.Account, int(last.Part),
 				pageSize},
-			func(rows *sql.Rows) error {
-				var p PreviousState
-				err := rows.Scan(&p.RolloutID, &p.Account, &p.Part, &p.Encrypted)
-				page = append(page, p)
-				return err
+			func(p *PreviousState) []any {
+				return []any{&p.RolloutID, &p.Account, &p.Part, &p.Encrypted}
 			})
 		if err != nil {
 			return fmt.Errorf("cannot list previous states: %w", err)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,13 +19,9 @@ type Rejection struct {
 
 // Rejections lists the account declarations that bridges have rejected.
 func (s *Store) Rejections(ctx context.Context) ([]Rejection, error) {
-	var list []Rejection
-	err := s.eachRow(ctx, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
- FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(rows *sql.Rows) error {
-		var r Rejection
-		err := rows.Scan(&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.BridgeDead)
-		list = append(list, r)
-		return err
+	list, err := queryList(ctx, s, `SELECT r.bridge, r.identity, r.account, r.agent, r.reason, r.since, COALESCE(NOT (`+bridgeAliveCondition+`), TRUE)
+ FROM fairlead_refused r LEFT JOIN fairlead_bridge b ON b.name = r.bridge`, []any{heartbeatTimeoutMillis()}, func(r *Rejection) []any {
+		return []any{&r.Bridge, &r.Identity, &r.Account, &r.Agent, &r.Reason, &r.RejectedAt, &r.BridgeDead}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list rejected accounts: %w", err)

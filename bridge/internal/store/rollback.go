@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"slices"
 	"time"
@@ -48,13 +47,10 @@ var (
 // PendingRollbacks returns the rollouts that have ended or were interrupted, and whose PreviousState still has
 // RollbackPending. It omits a successful rollout until successDelay has passed, because its stage can still fail. It
 // returns no plans. The query uses the index pending_grp_idx.
-func (s *Store) PendingRollbacks(ctx context.Context, successDelay time.Duration) (list []Rollout, err error) {
+func (s *Store) PendingRollbacks(ctx context.Context, successDelay time.Duration) ([]Rollout, error) {
 	args := []any{successDelay.Milliseconds(), maxStatementRows}
-	err = s.eachRow(ctx, pendingRollbacksStmt.in(s.dialect).text, args, func(rows *sql.Rows) error {
-		var r Rollout
-		err := rows.Scan(&r.ID, &r.Group, &r.State)
-		list = append(list, r)
-		return err
+	list, err := queryList(ctx, s, pendingRollbacksStmt.in(s.dialect).text, args, func(r *Rollout) []any {
+		return []any{&r.ID, &r.Group, &r.State}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list pending rollbacks: %w", err)
@@ -80,10 +76,7 @@ func (s *Store) AbandonedRollbacks(ctx context.Context, timeout time.Duration) (
 // RolloutsByID returns the rollouts with the given IDs, in no particular order. The query uses the primary key.
 func (s *Store) RolloutsByID(ctx context.Context, ids []string) (list []Rollout, err error) {
 	for batch := range slices.Chunk(ids, maxStatementRows) {
-		var args []any
-		for _, id := range batch {
-			args = append(args, id)
-		}
+		args := toArgs(batch)
 		rows, err := s.queryRollouts(ctx, selectNoBlobs, rolloutsByIDStmt.render("", "?",
 			len(args)), args...)
 		if err != nil {

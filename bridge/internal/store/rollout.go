@@ -209,14 +209,8 @@ func (s *Store) queryRollouts(ctx context.Context, blobs, condition string,
 
 // PruneRollouts deletes at most limit rollouts that are older than age. It deletes their member results first.
 func (s *Store) PruneRollouts(ctx context.Context, age time.Duration, limit int) error {
-	old := []string{}
-	err := s.eachRow(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+nowExpression+` - ? LIMIT ?`,
-		[]any{age.Milliseconds(), limit}, func(rows *sql.Rows) error {
-			var id string
-			err := rows.Scan(&id)
-			old = append(old, id)
-			return err
-		})
+	old, err := collectStrings(s.db.QueryContext(ctx, `SELECT id FROM fairlead_group_change WHERE began < `+nowExpression+` - ? LIMIT ?`,
+		age.Milliseconds(), limit))
 	for _, id := range old {
 		for _, table := range []string{"fairlead_group_part", "fairlead_group_change"} {
 			if err == nil {

@@ -108,10 +108,7 @@ func (s *Store) RecordTaskPolls(ctx context.Context, tasks []string) error {
 	tasks = upsertable(s, tasks, func(task string) []string { return []string{task} })
 	// Sort the tasks, so that two bridges lock the rows in the same order.
 	for batch := range slices.Chunk(slices.Sorted(slices.Values(tasks)), maxStatementRows) {
-		var args []any
-		for _, task := range batch {
-			args = append(args, task)
-		}
+		args := toArgs(batch)
 		if _, err := s.db.ExecContext(ctx, insert.render("fairlead_task_poll", "(?,"+nowExpression+")", len(batch)),
 			args...); err != nil {
 			return fmt.Errorf("cannot store task polls: %w", err)

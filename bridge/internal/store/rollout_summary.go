@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"time"
 
@@ -64,12 +63,9 @@ func (s *Store) RolloutsWithoutFailures(ctx context.Context, startedAfter int64)
  AND NOT `+hasEarlierFailure+`)) GROUP BY grp, verb, target`, startedAfter, RollbackVerb)
 }
 
-func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any) (list []RolloutSummary, err error) {
-	err = s.eachRow(ctx, query, args, func(rows *sql.Rows) error {
-		var r RolloutSummary
-		err := rows.Scan(&r.ID, &r.Group, &r.Verb, &r.Target, &r.StartedAt)
-		list = append(list, r)
-		return err
+func (s *Store) rolloutSummaries(ctx context.Context, query string, args ...any) ([]RolloutSummary, error) {
+	list, err := queryList(ctx, s, query, args, func(r *RolloutSummary) []any {
+		return []any{&r.ID, &r.Group, &r.Verb, &r.Target, &r.StartedAt}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read rollouts: %w", err)

@@ -20,13 +20,9 @@ var ErrNoAccountStorage = errors.New("this database has no Clouddriver account s
 // bodies. It returns ErrNoAccountStorage if the table does not exist.
 func (s *Store) ClouddriverAccountVersions(ctx context.Context, after string, limit int) ([]ClouddriverAccountVersion,
 	error) {
-	var list []ClouddriverAccountVersion
-	err := s.eachRow(ctx,
-		`SELECT id, COALESCE(last_modified_at, 0) FROM accounts WHERE id > ? AND type = 'kubernetes' ORDER BY id LIMIT ?`, []any{after, limit}, func(rows *sql.Rows) error {
-			var v ClouddriverAccountVersion
-			err := rows.Scan(&v.Name, &v.ModifiedAt)
-			list = append(list, v)
-			return err
+	list, err := queryList(ctx, s,
+		`SELECT id, COALESCE(last_modified_at, 0) FROM accounts WHERE id > ? AND type = 'kubernetes' ORDER BY id LIMIT ?`, []any{after, limit}, func(v *ClouddriverAccountVersion) []any {
+			return []any{&v.Name, &v.ModifiedAt}
 		})
 	switch {
 	case IsNoTable(err):
@@ -39,14 +35,10 @@ func (s *Store) ClouddriverAccountVersions(ctx context.Context, after string, li
 
 // ClouddriverAccounts is like ClouddriverAccountVersions, but includes the bodies. It uses the primary key.
 func (s *Store) ClouddriverAccounts(ctx context.Context, after string, limit int) ([]ClouddriverAccount, error) {
-	var list []ClouddriverAccount
-	err := s.eachRow(ctx,
+	list, err := queryList(ctx, s,
 		`SELECT id, body, COALESCE(last_modified_at, 0) FROM accounts WHERE id > ? AND type = 'kubernetes' ORDER BY id LIMIT ?`,
-		[]any{after, limit}, func(rows *sql.Rows) error {
-			var a ClouddriverAccount
-			err := rows.Scan(&a.Name, &a.Body, &a.ModifiedAt)
-			list = append(list, a)
-			return err
+		[]any{after, limit}, func(a *ClouddriverAccount) []any {
+			return []any{&a.Name, &a.Body, &a.ModifiedAt}
 		})
 	switch {
 	case IsNoTable(err):
@@ -122,13 +114,9 @@ func (s *Store) ReleaseScanLeases(ctx context.Context, bridge string) error {
 
 // ScanResults lists the latest scan result of each source, sorted by source.
 func (s *Store) ScanResults(ctx context.Context) ([]ScanResult, error) {
-	var list []ScanResult
-	err := s.eachRow(ctx, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,
-		func(rows *sql.Rows) error {
-			var scan ScanResult
-			err := rows.Scan(&scan.Source, &scan.Bridge, &scan.ScannedAt, &scan.ResultJSON)
-			list = append(list, scan)
-			return err
+	list, err := queryList(ctx, s, `SELECT source, bridge, at, found FROM fairlead_scan WHERE at > 0 ORDER BY source`, nil,
+		func(scan *ScanResult) []any {
+			return []any{&scan.Source, &scan.Bridge, &scan.ScannedAt, &scan.ResultJSON}
 		})
 	if err != nil {
 		return nil, fmt.Errorf("cannot read scan results: %w", err)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -59,17 +58,13 @@ func (s *Store) ScrubOperations(ctx context.Context, overlap time.Duration) (cha
 
 // operationsToScrub returns the next batch of operations after the cursor, with their reasons not yet redacted. The
 // query uses the index started_idx.
-func (s *Store) operationsToScrub(ctx context.Context, after OperationCursor) (batch []Operation, err error) {
-	err = s.eachRow(ctx, `SELECT id, started, verb, target, outcome, reason, secret_free
+func (s *Store) operationsToScrub(ctx context.Context, after OperationCursor) ([]Operation, error) {
+	return queryList(ctx, s, `SELECT id, started, verb, target, outcome, reason, secret_free
  FROM fairlead_operation FORCE INDEX (started_idx) WHERE started >= ? AND (started > ? OR id > ?)
  ORDER BY started, id LIMIT ?`, []any{after.StartedAt, after.StartedAt, after.ID, maxScrubRows},
-		func(rows *sql.Rows) error {
-			var o Operation
-			err := rows.Scan(&o.ID, &o.Started, &o.Verb, &o.Target, &o.Outcome, &o.Reason, &o.SecretFree)
-			batch = append(batch, o)
-			return err
+		func(o *Operation) []any {
+			return []any{&o.ID, &o.Started, &o.Verb, &o.Target, &o.Outcome, &o.Reason, &o.SecretFree}
 		})
-	return batch, err
 }
 
 // scrubOperationBatch stores the redacted reasons of a batch, by primary key. It runs one statement for each distinct
@@ -100,13 +95,9 @@ func (s *Store) scrubOperationBatch(ctx context.Context, batch []Operation) (cha
 func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
 	const maxRollouts = 100 // Use small batches, because a plan lists every member of its group.
 	for after := ""; ; {
-		var batch []Rollout
-		err := s.eachRow(ctx, `SELECT id, verb, target, plan FROM fairlead_group_change
- WHERE id > ? AND redacted_by <> owner ORDER BY id LIMIT ?`, []any{after, maxRollouts}, func(rows *sql.Rows) error {
-			var c Rollout
-			err := rows.Scan(&c.ID, &c.Verb, &c.Target, &c.Plan)
-			batch = append(batch, c)
-			return err
+		batch, err := queryList(ctx, s, `SELECT id, verb, target, plan FROM fairlead_group_change
+ WHERE id > ? AND redacted_by <> owner ORDER BY id LIMIT ?`, []any{after, maxRollouts}, func(c *Rollout) []any {
+			return []any{&c.ID, &c.Verb, &c.Target, &c.Plan}
 		})
 		for i := 0; i < len(batch) && err == nil; i++ {
 			var n int
@@ -135,13 +126,9 @@ func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err e
 			return 0, err
 		}
 	}
-	var results []LegacyMemberResult
-	err = s.eachRow(ctx, `SELECT account, problem FROM fairlead_group_part WHERE id = ? AND problem <> ''`, []any{c.ID},
-		func(rows *sql.Rows) error {
-			var p LegacyMemberResult
-			err := rows.Scan(&p.Account, &p.ErrorMessage)
-			results = append(results, p)
-			return err
+	results, err := queryList(ctx, s, `SELECT account, problem FROM fairlead_group_part WHERE id = ? AND problem <> ''`, []any{c.ID},
+		func(p *LegacyMemberResult) []any {
+			return []any{&p.Account, &p.ErrorMessage}
 		})
 	for i := 0; i < len(results) && err == nil; i++ {
 		if problem := redact.MemberError(results[i].ErrorMessage); problem != results[i].ErrorMessage {

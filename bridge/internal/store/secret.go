@@ -65,17 +65,7 @@ func (s *Store) EncryptedSecrets(ctx context.Context) (map[string][]byte, error)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list secrets: %w", err)
 	}
-	defer rows.Close()
-	all := map[string][]byte{}
-	for rows.Next() {
-		var name string
-		var encrypted []byte
-		if err := rows.Scan(&name, &encrypted); err != nil {
-			return nil, err
-		}
-		all[name] = encrypted
-	}
-	return all, rows.Err()
+	return scanMap[[]byte](rows)
 }
 
 // ReplaceSecret stores a re-encrypted secret if the stored value still equals previous, and reports whether it did.
@@ -120,14 +110,5 @@ func (s *Store) EncryptionKeyIDs(ctx context.Context) (map[string]string, error)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list bridge keys: %w", err)
 	}
-	defer rows.Close()
-	all := map[string]string{}
-	for rows.Next() {
-		var name, ids string
-		if err := rows.Scan(&name, &ids); err != nil {
-			return nil, err
-		}
-		all[name] = ids
-	}
-	return all, rows.Err()
+	return scanMap[string](rows)
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"io/fs"
 	"path"
@@ -105,12 +104,9 @@ func (s *Store) RunningAgents(ctx context.Context) ([]RunningProcess, error) {
  WHERE `+bridgeAliveCondition+` ORDER BY a.agent`)
 }
 
-func (s *Store) queryRunningProcesses(ctx context.Context, query string) (list []RunningProcess, err error) {
-	err = s.eachRow(ctx, query, []any{heartbeatTimeoutMillis()}, func(rows *sql.Rows) error {
-		var r RunningProcess
-		err := rows.Scan(&r.Name, &r.Version, &r.Capability)
-		list = append(list, r)
-		return err
+func (s *Store) queryRunningProcesses(ctx context.Context, query string) ([]RunningProcess, error) {
+	list, err := queryList(ctx, s, query, []any{heartbeatTimeoutMillis()}, func(r *RunningProcess) []any {
+		return []any{&r.Name, &r.Version, &r.Capability}
 	})
 	if IsNoTable(err) {
 		return nil, nil // The tables do not exist, because no bridge has run yet.

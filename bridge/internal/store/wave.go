@@ -115,9 +115,7 @@ func (s *Store) MigrationWaves(ctx context.Context, ids []uint64, limit int) (wa
 	condition, args := "TRUE", []any{}
 	if len(ids) > 0 {
 		condition = "id IN (" + strings.Repeat(",?", len(ids))[1:] + ")"
-		for _, id := range ids {
-			args = append(args, id)
-		}
+		args = toArgs(ids)
 	}
 	err = s.eachRow(ctx, `SELECT id, actor, patterns, created FROM fairlead_wave WHERE `+condition+
 		` ORDER BY id DESC LIMIT ?`, append(args, limit), func(rows *sql.Rows) error {
@@ -142,14 +140,10 @@ func (s *Store) MigrationWaves(ctx context.Context, ids []uint64, limit int) (wa
 }
 
 func (s *Store) queryWaveAccounts(ctx context.Context, condition string, args ...any) ([]WaveAccount, error) {
-	var list []WaveAccount
-	err := s.eachRow(ctx,
-		`SELECT wave, account, held IS NOT NULL, intent, prepared, revision, note, changed FROM fairlead_wave_account WHERE `+condition+` ORDER BY wave, account`, args, func(rows *sql.Rows) error {
-			var a WaveAccount
-			err := rows.Scan(&a.WaveID, &a.Account, &a.InWave, &a.PlannedAction, &a.CachingSuspended, &a.Revision,
-				&a.StatusMessage, &a.UpdatedAt)
-			list = append(list, a)
-			return err
+	list, err := queryList(ctx, s,
+		`SELECT wave, account, held IS NOT NULL, intent, prepared, revision, note, changed FROM fairlead_wave_account WHERE `+condition+` ORDER BY wave, account`, args, func(a *WaveAccount) []any {
+			return []any{&a.WaveID, &a.Account, &a.InWave, &a.PlannedAction, &a.CachingSuspended, &a.Revision,
+				&a.StatusMessage, &a.UpdatedAt}
 		})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list wave accounts: %w", err)
