@@ -17,6 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/scrub"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -131,10 +132,8 @@ func (b *Bridge) initFromDatabase(ctx context.Context) (*identity.Authority, err
 			return nil, err
 		}
 		b.log.Warn("cannot load the CA, freezes and groups yet", "error", err)
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, time.Second) != nil {
 			return nil, ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

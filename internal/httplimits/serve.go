@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -60,12 +62,8 @@ func serveWithGrace(ctx context.Context, server *http.Server, listener net.Liste
 // waitForIdle waits until every connection has been idle for gracePeriod, or until ctx ends.
 func (c *connTracker) waitForIdle(ctx context.Context, gracePeriod time.Duration) {
 	start := time.Now()
-	tick := time.NewTicker(idlePollInterval)
-	defer tick.Stop()
-	for !c.isIdle(start, gracePeriod) {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+	for range wake.NowAndEvery(ctx, idlePollInterval) {
+		if c.isIdle(start, gracePeriod) {
 			return
 		}
 	}

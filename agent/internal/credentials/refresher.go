@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/agent/internal/secrets"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
@@ -169,10 +170,8 @@ const minRefreshInterval = time.Second
 // wait blocks for d, or until a refresh is requested. It returns false if ctx is canceled.
 func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
 	first, rest := min(minRefreshInterval, d), max(d-minRefreshInterval, 0)
-	select {
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, first) != nil {
 		return false
-	case <-time.After(first):
 	}
 	select {
 	case <-ctx.Done():

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/server"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -82,15 +83,8 @@ func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader
 // Run polls the configuration files until ctx is canceled. It may return ErrConnectionChanged earlier.
 func (r *Reloader) Run(ctx context.Context) error {
 	applied, lastSeen := r.initialConfig.Fingerprint, ""
-	ticker := time.NewTicker(configPollInterval)
-	defer ticker.Stop()
 	retryAt, lastConnectedAt := time.Now().Add(rejectedRetryInterval), time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for range wake.Every(ctx, configPollInterval) {
 		if r.isConnected() {
 			lastConnectedAt = time.Now()
 		}
@@ -109,6 +103,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 		applied, retryAt = current, time.Now().Add(rejectedRetryInterval)
 		r.reload(ctx, changed)
 	}
+	return nil
 }
 
 // fingerprint returns the fingerprint of the configuration files, or the error text if they cannot be read.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
@@ -47,10 +48,8 @@ func (c *TokenCommand) Token(ctx context.Context) (string, error) {
 	}
 	if c.token == "" && !c.lastRunAt.IsZero() {
 		if wait := commandRetryDelay - time.Since(c.lastRunAt); wait > 0 {
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, wait) != nil {
 				return "", ctx.Err()
-			case <-time.After(wait):
 			}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -89,14 +91,8 @@ func readHeapStats() heapStats {
 // RunHeapTrimmer returns unused heap memory to the operating system after lists finish, until ctx is canceled. When
 // idle, Go collects only every two minutes and releases memory slowly.
 func RunHeapTrimmer(ctx context.Context) {
-	ticker := time.NewTicker(heapCheckInterval)
-	defer ticker.Stop()
-	for before := readHeapStats(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	before := readHeapStats()
+	for range wake.Every(ctx, heapCheckInterval) {
 		current := readHeapStats()
 		if shouldFreeMemory(before, current) {
 			debug.FreeOSMemory()

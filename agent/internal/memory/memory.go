@@ -16,6 +16,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 const (
@@ -35,12 +37,8 @@ func RunPageReleaser(ctx context.Context, log *slog.Logger) {
 			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())
 			return
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, wait) != nil {
 			return
-		case <-timer.C:
 		}
 	}
 }

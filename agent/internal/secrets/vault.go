@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/netproxy"
 	"github.com/fairlead/fairlead/internal/wake"
 )
@@ -364,10 +365,8 @@ func (c *vaultClient) runRenewLoop(ctx context.Context) {
 		if c.renewOrLogIn(ctx) == nil {
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, loginRetryDelay) != nil {
 			return
-		case <-time.After(loginRetryDelay):
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -61,18 +63,12 @@ func (r *Registry) BlockNewAccounts(ctx context.Context, onHeld func(leaving []A
 	if err := onHeld(leaving); err != nil {
 		return err
 	}
-	ticker := time.NewTicker(cleanupLockRenewInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for range wake.Every(ctx, cleanupLockRenewInterval) {
 		if err := r.opts.Store.BlockNewAccounts(ctx, holder, cleanupLockTTL); err != nil {
 			r.opts.Log.Warn("failed to renew the cleanup lock; new accounts may be attached during Clouddriver's cleanup", "error", err)
 		}
 	}
+	return nil
 }
 
 // loadAccountsBeingRemoved reads the accounts whose rows any bridge is deleting. List no longer returns these accounts.

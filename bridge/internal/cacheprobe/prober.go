@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/cats"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
@@ -86,10 +87,7 @@ func New(opts Options) *Prober { return &Prober{opts: opts, pluginCalled: make(c
 
 // Exchange records a plugin's result, and returns the current probe. Both can be nil. It never waits for the database.
 func (p *Prober) Exchange(result *clouddriverv1.CacheProbeResult) *clouddriverv1.CacheProbe {
-	select {
-	case p.pluginCalled <- struct{}{}:
-	default:
-	}
+	wake.Notify(p.pluginCalled)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	current := p.current

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // refresh reloads all tokens from the database.
@@ -43,10 +44,8 @@ func (t *TokenManager) evictDeletedTokens(list []store.Token, start time.Time) {
 
 // Run polls for token changes by other bridges and records token usage, until ctx is canceled.
 func (t *TokenManager) Run(ctx context.Context) error {
-	ticker := time.NewTicker(tokenPollInterval)
-	defer ticker.Stop()
 	var last pollState
-	for {
+	for range wake.NowAndEvery(ctx, tokenPollInterval) {
 		if err := t.poll(ctx, &last); err != nil && ctx.Err() == nil {
 			t.log.Debug("failed to read tokens", "error", err)
 			// Tokens must expire even while the database is unavailable.
@@ -54,12 +53,8 @@ func (t *TokenManager) Run(ctx context.Context) error {
 			t.invalidateRevokedAndExpired(time.Now())
 			t.mu.Unlock()
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 // pollState records the digest of the token table and the time of the last full refresh.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // This file decides which accounts are loaded or refreshed ahead of their turn.
@@ -35,10 +37,7 @@ func (x *Index) request(s Selection, now time.Time) {
 		x.priority = slices.Concat(x.loadedOldestFirst(s.Accounts),
 			older[:min(len(older), maxPriorityAccounts-len(s.Accounts))])
 	}
-	select {
-	case x.wake <- struct{}{}:
-	default:
-	}
+	wake.Notify(x.wake)
 }
 
 // loadedOldestFirst returns the loaded accounts, the oldest first. In any fixed order, a page that repeats its request

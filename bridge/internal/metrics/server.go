@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // Server serves the metrics of the bridge and its agents.
@@ -59,9 +60,7 @@ const listenRetryInterval = 10 * time.Second
 // listen opens the port, and retries until it succeeds. It returns nil if ctx ends first. A port conflict, for example
 // with another container in the pod, must not stop the bridge from serving agents.
 func (s *Server) listen(ctx context.Context) net.Listener {
-	ticker := time.NewTicker(listenRetryInterval)
-	defer ticker.Stop()
-	for {
+	for range wake.NowAndEvery(ctx, listenRetryInterval) {
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.address)
 		if err == nil {
 			s.listenErr.Store(nil)
@@ -71,10 +70,6 @@ func (s *Server) listen(ctx context.Context) net.Listener {
 			s.listenErr.Store(&err)
 			s.log.Error("cannot serve metrics", "metrics.address", s.address, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }

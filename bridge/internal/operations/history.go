@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/redact"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -236,10 +237,8 @@ func (h *History) writeWithRetry(ctx context.Context, batch []queuedRow) bool {
 		}
 		h.log.Warn("failed to write the operation history; retrying", "operations", len(batch)+h.queue.len(),
 			"next_try", wait.String(), "error", err.Error())
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, wait) != nil {
 			return false
-		case <-time.After(wait):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/glob"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // The operation modes. ModeFailover sends an account's operations to the agent that also caches the account.
@@ -92,9 +93,8 @@ func (m *Modes) Run(ctx context.Context) error {
 
 // pollUntilDone calls refresh every pollInterval until ctx is done. It logs only the first of consecutive failures.
 func pollUntilDone(ctx context.Context, refresh func(context.Context) error, subject string, log *slog.Logger) error {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	for failing := false; ; {
+	failing := false
+	for range wake.NowAndEvery(ctx, pollInterval) {
 		attemptCtx, cancel := context.WithTimeout(ctx, pollInterval)
 		err := refresh(attemptCtx)
 		cancel()
@@ -102,10 +102,6 @@ func pollUntilDone(ctx context.Context, refresh func(context.Context) error, sub
 			log.Warn("failed to read "+subject+"; using the last known values", "error", err.Error())
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // CallTracker tracks the plugin's calls that are in progress. A running Clouddriver always has at least one such call:
@@ -104,14 +106,7 @@ func (s *Server) WaitForIdle(ctx context.Context, d time.Duration) {
 			continue // A new call started in the meantime.
 		}
 		remaining := d - time.Since(since)
-		if remaining <= 0 {
-			return
-		}
-		timer := time.NewTimer(remaining)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if remaining <= 0 || backoff.Sleep(ctx, remaining) != nil {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
+	"github.com/fairlead/fairlead/internal/wake"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
@@ -71,10 +72,7 @@ func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clo
 func (s *Server) OutdatedPlugins() <-chan struct{} { return s.outdatedPlugins }
 
 func (s *Server) notifyOutdatedPlugin() {
-	select {
-	case s.outdatedPlugins <- struct{}{}:
-	default:
-	}
+	wake.Notify(s.outdatedPlugins)
 }
 
 // HoldNewAccounts prevents new accounts from being attached until the caller disconnects, so that Clouddriver's cache

@@ -26,6 +26,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fairlead/fairlead/internal/truncate"
+	"github.com/fairlead/fairlead/internal/wake"
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
@@ -149,17 +150,11 @@ func (t *Tracker) IsFailing(account string) bool {
 
 // Run merges the reports of the other bridges and expires old results until ctx is done.
 func (t *Tracker) Run(ctx context.Context) error {
-	ticker := time.NewTicker(refreshInterval)
-	defer ticker.Stop()
-	for {
+	for range wake.NowAndEvery(ctx, refreshInterval) {
 		reports, unreachable := t.opts.QueryPeers(ctx)
 		t.refresh(t.opts.ListAccounts(), reports, unreachable)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 func (t *Tracker) refresh(accounts map[string]bool, reports []*peerv1.PollsResponse, unreachable []string) {

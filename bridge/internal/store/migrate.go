@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/pressly/goose/v3"
+
+	"github.com/fairlead/fairlead/internal/backoff"
 )
 
 // migrations has the migrations of both dialects. A new migration needs a file with the same version in each directory.
@@ -251,12 +253,8 @@ func (s *Store) retryUntilReady(ctx context.Context, what string, f func(context
 				"error", err)
 			lastLogged = time.Now()
 		}
-		timer := time.NewTimer(delay)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, delay) != nil {
 			return ctx.Err()
-		case <-timer.C:
 		}
 		delay = min(2*delay, maxRetryDelay)
 	}

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // migrationLockName is the SQL expression for the name of the advisory lock, which is released when its connection
@@ -36,14 +39,8 @@ func (s *Store) lockMigrations(ctx context.Context) (unlock func() error, err er
 	keepaliveCtx, stop := context.WithCancel(ctx)
 	var keepalive sync.WaitGroup
 	keepalive.Go(func() {
-		for ticker := time.NewTicker(lockKeepaliveInterval); ; {
-			select {
-			case <-keepaliveCtx.Done():
-				ticker.Stop()
-				return
-			case <-ticker.C:
-				_ = conn.PingContext(keepaliveCtx) // Ignore the error, because unlock reports a lost connection.
-			}
+		for range wake.Every(keepaliveCtx, lockKeepaliveInterval) {
+			_ = conn.PingContext(keepaliveCtx) // Ignore the error, because unlock reports a lost connection.
 		}
 	})
 	return func() error {
@@ -113,13 +110,8 @@ func (s *Store) acquireMigrationLease(ctx context.Context) (unlock func() error,
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for {
-			select {
-			case <-renewCtx.Done():
-				return
-			case <-time.After(migrationLeaseRenewInterval):
-				_ = acquire(renewCtx) // Ignore the error, because the lease outlasts three failed renewals.
-			}
+		for backoff.Sleep(renewCtx, migrationLeaseRenewInterval) == nil {
+			_ = acquire(renewCtx) // Ignore the error, because the lease outlasts three failed renewals.
 		}
 	}()
 	return func() error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/certfile"
 )
@@ -290,10 +291,8 @@ func retryOnConflict(ctx context.Context, f func() error) error {
 		if !IsConflict(err) || attempt == maxConflictAttempts {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, conflictRetryDelay/2+rand.N(conflictRetryDelay)) != nil {
 			return err
-		case <-time.After(conflictRetryDelay/2 + rand.N(conflictRetryDelay)):
 		}
 	}
 }

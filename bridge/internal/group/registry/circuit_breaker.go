@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -70,16 +72,10 @@ func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, 
 
 // Run polls the failure counts until ctx is done.
 func (b *CircuitBreaker) Run(ctx context.Context) error {
-	ticker := time.NewTicker(BreakerPollInterval)
-	defer ticker.Stop()
-	for {
+	for range wake.NowAndEvery(ctx, BreakerPollInterval) {
 		b.refresh(ctx, FailureCountTTL)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 // OpenReason returns why the breaker is open, or "" if it is closed.

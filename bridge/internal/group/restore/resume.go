@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/job"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/internal/backoff"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 // This file runs the rollbacks that no caller waits for, because the caller or its bridge has stopped.
@@ -24,14 +25,7 @@ func (rs *Restorer) Run(ctx context.Context) error {
 	var workers errgroup.Group
 	workers.Go(func() error { return rs.jobs.Run(ctx) })
 	var active sync.Map // The keys are the IDs of the rollouts that have a worker.
-	ticker := time.NewTicker(rollbackPollInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return workers.Wait()
-		case <-ticker.C:
-		}
+	for range wake.Every(ctx, rollbackPollInterval) {
 		ids, err := rs.findAbandonedRollbacks(ctx)
 		if err != nil && ctx.Err() == nil {
 			rs.Log.Debug("failed to look for rollbacks to resume", "error", err.Error())
@@ -45,6 +39,7 @@ func (rs *Restorer) Run(ctx context.Context) error {
 			}
 		}
 	}
+	return workers.Wait()
 }
 
 // findAbandonedRollbacks returns the IDs of the rollouts whose rollback has no owner.

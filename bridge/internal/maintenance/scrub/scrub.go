@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/limits"
+	"github.com/fairlead/fairlead/internal/wake"
 )
 
 const (
@@ -27,10 +28,8 @@ const (
 // Run periodically removes Kubernetes error messages from the rows that older bridges wrote, until ctx is canceled. One
 // scrub is not enough, because older bridges keep writing rows during a rolling upgrade.
 func Run(ctx context.Context, database *store.Store, log *slog.Logger) error {
-	ticker := time.NewTicker(scrubInterval)
-	defer ticker.Stop()
 	var nextDeep time.Time
-	for {
+	for range wake.NowAndEvery(ctx, scrubInterval) {
 		overlap, deep := scrubLookbackPeriod, time.Now().After(nextDeep)
 		if deep {
 			overlap = deepScrubLookbackPeriod
@@ -46,10 +45,6 @@ func Run(ctx context.Context, database *store.Store, log *slog.Logger) error {
 		if deep && historyErr == nil {
 			nextDeep = time.Now().Add(deepScrubInterval)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
