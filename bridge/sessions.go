@@ -75,8 +75,5 @@ func (b *Bridge) newSessions() *session.Service {
 // maxSessionAge converts the configured maximum age to the convention of package link. In the configuration, 0 means no
 // limit. In package link, 0 selects the default and a negative value means no limit.
 func maxSessionAge(configured time.Duration) time.Duration {
-	if configured == 0 {
-		return -1
-	}
-	return configured
+	return cmp.Or(configured, -1)
 }

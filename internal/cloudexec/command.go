@@ -84,8 +84,7 @@ func (c Command) Parse(process EnvLookup) (Request, error) {
 	if err == nil {
 		request, err = prog.parse(c, process)
 	}
-	var usageErr usageError
-	if errors.As(err, &usageErr) {
+	if _, ok := errors.AsType[usageError](err); ok {
 		return Request{}, &UnsupportedError{fmt.Sprintf("%s: %s; supported usage: %s", name, err, prog.usage)}
 	}
 	return request, err

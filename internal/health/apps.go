@@ -1,5 +1,7 @@
 package health
 
+import "k8s.io/utils/ptr"
+
 const (
 	reasonGenerationNotObserved = "the controller has not observed the latest generation"
 	strategyOnDelete            = "OnDelete"
@@ -21,7 +23,7 @@ func checkDeployment(w *workload) Status {
 }
 
 func checkDeploymentPods(w *workload) Status {
-	s, desired := &w.Status, countOrOne(w.Spec.Replicas)
+	s, desired := &w.Status, ptr.Deref(w.Spec.Replicas, 1)
 	switch {
 	case s.UpdatedReplicas < desired:
 		return progressingPodsStatus(s.UpdatedReplicas, desired, "updated")
@@ -42,7 +44,7 @@ func checkDeploymentPods(w *workload) Status {
 }
 
 func checkReplicaSet(w *workload) Status {
-	s, desired := &w.Status, countOrOne(w.Spec.Replicas)
+	s, desired := &w.Status, ptr.Deref(w.Spec.Replicas, 1)
 	switch {
 	case !w.generationObserved():
 		return progressingStatus(reasonGenerationNotObserved)
@@ -57,7 +59,7 @@ func checkReplicaSet(w *workload) Status {
 }
 
 func checkStatefulSet(w *workload) Status {
-	s, desired, strategy := &w.Status, countOrOne(w.Spec.Replicas), w.Spec.UpdateStrategy
+	s, desired, strategy := &w.Status, ptr.Deref(w.Spec.Replicas, 1), w.Spec.UpdateStrategy
 	switch {
 	case !w.generationObserved():
 		return progressingStatus(reasonGenerationNotObserved)

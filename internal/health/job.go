@@ -1,10 +1,12 @@
 package health
 
+import "k8s.io/utils/ptr"
+
 func checkJob(w *workload) Status {
 	if c := w.condition("Failed"); c.Status == "True" {
 		return failedStatus("%s", joinDetails("Job failed", c.Reason, c.Message))
 	}
-	succeeded, completions := w.Status.Succeeded, countOrOne(w.Spec.Completions)
+	succeeded, completions := w.Status.Succeeded, ptr.Deref(w.Spec.Completions, 1)
 	complete := w.condition("Complete").Status == "True"
 	switch {
 	case complete && succeeded >= completions:

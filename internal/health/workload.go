@@ -113,14 +113,6 @@ func (w *workload) condition(conditionType string) condition {
 	return condition{}
 }
 
-// countOrOne returns spec.replicas or spec.completions, both of which count as 1 when they are not set.
-func countOrOne(count *int64) int64 {
-	if count == nil {
-		return 1
-	}
-	return *count
-}
-
 // joinDetails joins the parts that are not empty with colons.
 func joinDetails(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ": ")

@@ -1,6 +1,7 @@
 package kubeconfig
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -101,9 +102,7 @@ type EnvVar struct {
 
 // Context returns the named context, or the current context if name is empty.
 func (f *File) Context(name string) (*Context, error) {
-	if name == "" {
-		name = f.CurrentContext
-	}
+	name = cmp.Or(name, f.CurrentContext)
 	if name == "" {
 		return nil, fmt.Errorf("current-context is not set; select a context with the account's context setting%s",
 			availableNames(f.contexts))

@@ -70,8 +70,7 @@ func (d decoder) decodeFields(n *yaml.Node, targets fieldTargets) error {
 			continue
 		}
 		if err := d.decodeValue(m.Value, target); err != nil {
-			var inner *lineError
-			if errors.As(err, &inner) {
+			if _, ok := errors.AsType[*lineError](err); ok {
 				return err
 			}
 			return &lineError{fmt.Errorf("%s%s: %w", linePrefix(m.Key.Line), m.Key.Value, err)}
@@ -196,8 +195,7 @@ func (d *Base64Data) decode(text string) error {
 	}
 	joined := strings.TrimRight(strings.Join(strings.Fields(text), ""), "=")
 	decoded, err := base64.RawStdEncoding.DecodeString(joined)
-	var corrupt base64.CorruptInputError
-	if errors.As(err, &corrupt) {
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return fmt.Errorf("invalid base64 at character %d", int64(corrupt)+1)
 	}
 	*d = decoded

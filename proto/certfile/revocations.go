@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -153,10 +154,7 @@ func (p *Pool) hasSigned(list *x509.RevocationList) bool {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
 	_ = p.watcher.pollLocked(time.Now(), p.load) // Ignore the error, which Pool.Problem reports.
-	for _, ca := range p.certificates {
-		if string(ca.RawSubject) == string(list.RawIssuer) && list.CheckSignatureFrom(ca) == nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.certificates, func(ca *x509.Certificate) bool {
+		return string(ca.RawSubject) == string(list.RawIssuer) && list.CheckSignatureFrom(ca) == nil
+	})
 }

@@ -1,17 +1,19 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/fairlead/fairlead/agent/internal/config"
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 	"github.com/fairlead/fairlead/proto/cats"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-	"golang.org/x/time/rate"
 )
 
 // Options configure a Cluster.
@@ -102,9 +104,7 @@ const (
 
 // New loads the account's credentials and returns a Cluster. It does not contact the API server.
 func New(account config.Account, opts Options) (*Cluster, error) {
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	if opts.SharedState == nil {
 		opts.SharedState = NewSharedState()
 	}

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"regexp"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/internal/accountname"
 	"github.com/fairlead/fairlead/internal/netproxy"
@@ -103,9 +106,7 @@ func build(trees []*configTree, opts Options) (c *Config, missing, buildErr erro
 		for _, n := range accountNodes(t.root) {
 			b.accountSourceFiles[n] = t.file
 		}
-		for n, errs := range t.accountProblems {
-			b.accountProblems[n] = errs
-		}
+		maps.Copy(b.accountProblems, t.accountProblems)
 	}
 	var d configDocument
 	if root != nil {
@@ -188,9 +189,7 @@ var pinPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
 func (b *builder) buildClouddriver(d *configDocument) {
 	in, out := &d.Clouddriver, &b.config.Clouddriver
-	if in.Grpc != "" {
-		out.Address = in.Grpc
-	}
+	out.Address = cmp.Or(in.Grpc, out.Address)
 	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !isValidPort(port) {
 		b.addErrorf("clouddriver.grpc: invalid value %q: must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
 	}
@@ -246,9 +245,7 @@ func (b *builder) buildBackoff(d *configDocument) {
 	if in.MaxDelay != nil {
 		out.Max = time.Duration(*in.MaxDelay)
 	}
-	if in.Multiplier != nil {
-		out.Multiplier = *in.Multiplier
-	}
+	out.Multiplier = ptr.Deref(in.Multiplier, out.Multiplier)
 	if in.Jitter != nil {
 		out.Jitter = *in.Jitter
 	}

@@ -68,12 +68,8 @@ func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 		b.addErrorf("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
 	}
 	// As in the Armory Scale Agent, one file can hold the certificate and its key, and also serve as the client CA.
-	if out.KeyFile == "" {
-		out.KeyFile = out.CertFile
-	}
-	if out.CAFile == "" {
-		out.CAFile = out.CertFile
-	}
+	out.KeyFile = cmp.Or(out.KeyFile, out.CertFile)
+	out.CAFile = cmp.Or(out.CAFile, out.CertFile)
 	return out
 }
 

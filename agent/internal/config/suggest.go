@@ -21,10 +21,7 @@ func unknownKeyMessage(path, name string, siblings map[string]keySpec, section s
 	if elsewhere := findKeyPaths(name, knownKeys(), ""); len(elsewhere) > 0 {
 		return fmt.Sprintf("unknown setting %s; move it to %s", path, strings.Join(elsewhere, " or "))
 	}
-	names := make([]string, 0, len(siblings))
-	for n := range siblings {
-		names = append(names, n)
-	}
+	names := slices.Collect(maps.Keys(siblings))
 	if len(names) > maxListedKeys {
 		return fmt.Sprintf("unknown setting %s; run `fairlead-agent config schema` to list the valid settings", path)
 	}

@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -113,10 +114,7 @@ func (p Policy) parseKubeconfig(content []byte, context, dir string) (*ClusterAc
 			return &hostScopedTransport{server.Host, transport.ResettableTokenSourceWrapTransport(source)(next), next}
 		})
 	}
-	namespace := kubeContext.Namespace
-	if namespace == "" {
-		namespace = "default"
-	}
+	namespace := cmp.Or(kubeContext.Namespace, "default")
 	return &ClusterAccess{RESTConfig: restConfig, DefaultNamespace: namespace, Warnings: notes}, files, nil
 }
 

@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -73,9 +74,7 @@ func New(account string, spec Location, opts Options) *Refresher {
 	case interval <= 0:
 		interval = secretPollInterval
 	}
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	opts.Policy.skipTLSVerify = spec.Insecure
 	return &Refresher{
 		source: &sourceReader{location: spec, policy: opts.Policy, secretReader: opts.SecretReader,

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -122,9 +123,7 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 		name: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply,
 		adoptsClientSide: !op.GetServerSide(),
 	}
-	if target.name == "" {
-		target.name = defaultServerSideManager
-	}
+	target.name = cmp.Or(target.name, defaultServerSideManager)
 	var ready []*resource.Info
 	var errs []error
 	for _, info := range infos {

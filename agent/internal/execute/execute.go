@@ -12,6 +12,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,9 +57,7 @@ type Options struct {
 
 // New returns an executor for c.
 func New(c *cluster.Cluster, opts Options) *Executor {
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	if opts.SchemaCache == nil {
 		opts.SchemaCache = NewSchemaCache()
 	}

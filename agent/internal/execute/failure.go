@@ -18,8 +18,7 @@ import (
 // error in full, and multiple errors on one line each.
 func toFailures(err error, server string) []*linkv1.Failure {
 	all := []error{err}
-	var agg utilerrors.Aggregate
-	if errors.As(err, &agg) {
+	if agg, ok := errors.AsType[utilerrors.Aggregate](err); ok {
 		all = agg.Errors()
 	}
 	out := make([]*linkv1.Failure, 0, len(all))
@@ -53,8 +52,7 @@ func aggregateErrors(errs []error) error {
 }
 
 func toFailure(err error, server string) *linkv1.Failure {
-	var unknown *cluster.UnknownKindError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*cluster.UnknownKindError](err); ok {
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: unknown.KindName,
 			DiscoveryFailed: unknown.DiscoveryFailed}
 	}
@@ -68,8 +66,7 @@ func toFailure(err error, server string) *linkv1.Failure {
 			Code:    uint32(max(s.Code, 0)),
 		}
 	}
-	var urlErr *url.Error
-	if errors.As(err, &urlErr) {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: formatConnectionError(urlErr, server)}
 	}
 	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error(),

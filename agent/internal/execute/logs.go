@@ -80,8 +80,7 @@ func logOptions(op *linkv1.Logs) (*corev1.PodLogOptions, error) {
 		if err != nil {
 			return nil, err
 		}
-		since := metav1.NewTime(t)
-		options.SinceTime = &since
+		options.SinceTime = new(metav1.NewTime(t))
 	}
 	if b := op.GetLimitBytes(); b != 0 {
 		options.LimitBytes = &b

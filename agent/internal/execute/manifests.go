@@ -2,6 +2,7 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -58,10 +59,7 @@ func (r *execution) create(op *linkv1.Create) error {
 	if err != nil {
 		return err
 	}
-	manager := op.GetFieldManager()
-	if manager == "" {
-		manager = "kubectl-create"
-	}
+	manager := cmp.Or(op.GetFieldManager(), "kubectl-create")
 	count, record := 0, newRecorder(op.GetChangeCause())
 	err = result.Visit(func(info *resource.Info, err error) error {
 		if err != nil {
@@ -93,10 +91,7 @@ func (r *execution) replace(op *linkv1.Replace) error {
 	if err != nil {
 		return err
 	}
-	manager := op.GetFieldManager()
-	if manager == "" {
-		manager = "kubectl-replace"
-	}
+	manager := cmp.Or(op.GetFieldManager(), "kubectl-replace")
 	record := newRecorder(op.GetChangeCause())
 	return result.Visit(func(info *resource.Info, err error) error {
 		if err != nil {

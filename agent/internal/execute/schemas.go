@@ -6,16 +6,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/openapi3"
 	"k8s.io/kube-openapi/pkg/handler3"
 	"k8s.io/kube-openapi/pkg/spec3"
+
+	"github.com/fairlead/fairlead/agent/internal/cluster"
 )
 
 const (
@@ -208,8 +211,9 @@ func (r openAPIRoot) refreshIndex(gv schema.GroupVersion) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.urlsByAPIPath, a.indexReadAt = index, requestedAt
+	currentURLs := slices.Collect(maps.Values(index))
 	for documentURL := range a.digestsByURL {
-		if !containsURL(index, documentURL) {
+		if !slices.Contains(currentURLs, documentURL) {
 			delete(a.digestsByURL, documentURL)
 		}
 	}
@@ -217,15 +221,6 @@ func (r openAPIRoot) refreshIndex(gv schema.GroupVersion) error {
 		return fmt.Errorf("the API server has no OpenAPI document for %s", gv)
 	}
 	return nil
-}
-
-func containsURL(index map[string]string, documentURL string) bool {
-	for _, p := range index {
-		if p == documentURL {
-			return true
-		}
-	}
-	return false
 }
 
 // download reads a URL relative to the server's URL. documentURL may repeat the server's path prefix.

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -54,10 +55,7 @@ func (r *execution) patch(op *linkv1.Patch) error {
 	if err != nil {
 		return fmt.Errorf("unable to parse %q: %w", op.GetPatch(), err)
 	}
-	manager := op.GetFieldManager()
-	if manager == "" {
-		manager = "kubectl-patch"
-	}
+	manager := cmp.Or(op.GetFieldManager(), "kubectl-patch")
 	c, record := r.newCommand("patch", op.GetNamespace()), newRecorder(op.GetChangeCause())
 	result := c.factory.NewBuilder().
 		Unstructured().

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -34,9 +35,7 @@ func (r *Reader) readKubernetes(ctx context.Context, ref Reference) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	if ns := ref.param("ns"); ns != "" {
-		namespace = ns
-	}
+	namespace = cmp.Or(ref.param("ns"), namespace)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -423,10 +424,7 @@ func simplifyError(err error) error {
 	if !errors.As(err, &response) {
 		return err
 	}
-	text := strings.Join(response.Errors, "; ")
-	if text == "" {
-		text = http.StatusText(response.StatusCode)
-	}
+	text := cmp.Or(strings.Join(response.Errors, "; "), http.StatusText(response.StatusCode))
 	return fmt.Errorf("vault returned HTTP %d: %s", response.StatusCode, strings.ReplaceAll(strings.TrimSpace(text), "\n", " "))
 }
 

@@ -17,6 +17,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -69,9 +70,7 @@ type Server struct {
 
 // New returns a server, which does not listen until Run is called.
 func New(opts Options, s DataSources) *Server {
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	return &Server{options: opts, sources: s}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/internal/catslink"
@@ -122,11 +124,7 @@ func (s *Session) lookupAccount(name string) *accountSink {
 func (s *Session) listAccounts() []*accountSink {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]*accountSink, 0, len(s.accounts))
-	for _, a := range s.accounts {
-		list = append(list, a)
-	}
-	return list
+	return slices.Collect(maps.Values(s.accounts))
 }
 
 // errAccountRemoved aborts pending work for an account that is no longer served.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,11 +13,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-
 	"github.com/fairlead/fairlead/internal/wake"
 	"github.com/fairlead/fairlead/proto/compress"
+	agentv1 "github.com/fairlead/fairlead/proto/gen/fairlead/agent/v1"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -142,9 +142,7 @@ func (c *connection) result(parent context.Context) connectionResult {
 		result.permanentFailure, result.retryAfter, result.redirectAddresses = c.disconnectAction.Final,
 			c.disconnectAction.RetryAfter, c.disconnectAction.Addresses
 		result.drained = c.accepted && c.disconnectAction.Code == linkv1.Close_CODE_DRAINED
-		if c.disconnectAction.Reason != "" {
-			result.reason = c.disconnectAction.Reason
-		}
+		result.reason = cmp.Or(c.disconnectAction.Reason, result.reason)
 		if c.disconnectAction.Code == linkv1.Close_CODE_SILENCE {
 			advice := noResponseAdvice
 			if c.accepted {

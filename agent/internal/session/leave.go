@@ -1,10 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -21,17 +24,14 @@ func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[stri
 	if err != nil {
 		return nil, err
 	}
-	pending := make(map[string]bool, len(names))
-	for _, name := range names {
-		pending[name] = true
-	}
+	pending := sets.New(names...)
 	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex // mu guards pending and notRemoved.
 	s.onAccountRemoved = func(v *linkv1.AccountVerdict) {
 		mu.Lock()
 		defer mu.Unlock()
-		if !pending[v.GetAccount()] {
+		if !pending.Has(v.GetAccount()) {
 			return
 		}
 		delete(pending, v.GetAccount())
@@ -49,10 +49,7 @@ func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[stri
 	mu.Lock()
 	defer mu.Unlock()
 	if len(pending) > 0 {
-		reason := s.State().Problem
-		if reason == "" {
-			reason = "the bridge did not respond"
-		}
+		reason := cmp.Or(s.State().Problem, "the bridge did not respond")
 		return notRemoved, fmt.Errorf("%d of %d accounts were not removed from Clouddriver: %s", len(pending), len(names),
 			reason)
 	}

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	mathrand "math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 	"github.com/fairlead/fairlead/agent/internal/identity"
-	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
-
 	"github.com/fairlead/fairlead/proto/cats"
 	"github.com/fairlead/fairlead/proto/certfile"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 	"github.com/fairlead/fairlead/proto/link"
 )
 
@@ -210,9 +210,7 @@ func (s *Session) State() State {
 	defer s.mu.Unlock()
 	state := s.state
 	state.RejectedAccounts = map[string]string{}
-	for account, reason := range s.state.RejectedAccounts {
-		state.RejectedAccounts[account] = reason
-	}
+	maps.Copy(state.RejectedAccounts, s.state.RejectedAccounts)
 	return state
 }
 

@@ -217,10 +217,7 @@ func (r *Registry) findNameIgnoringCase(name string) string {
 }
 
 func agentName(agent *linkv1.Agent) string {
-	if agent.GetName() != "" {
-		return agent.GetName()
-	}
-	return agent.GetInstance()
+	return cmp.Or(agent.GetName(), agent.GetInstance())
 }
 
 // SetFacts stores the cluster information that an agent reports for an accepted account. It ignores unknown accounts.

@@ -54,8 +54,7 @@ func toOperationResponse(o *store.Operation) operationResponse {
 		if after < 0 {
 			return nil
 		}
-		t := startedAt.Add(after)
-		return &t
+		return new(startedAt.Add(after))
 	}
 	bridgeStep := &operationStep{ClouddriverID: o.Bridge, Time: &startedAt}
 	r := operationResponse{

@@ -98,9 +98,7 @@ func New(opts Options) *Writer {
 	if opts.PolicyForAccount == nil {
 		opts.PolicyForAccount = func(string) *linkv1.CachePolicy { return nil }
 	}
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	w := &Writer{
 		opts:           opts,
 		queue:          newWriteQueue(opts.MaxQueueBytes, opts.MaxQueueChanges, opts.WorkerCount),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -38,9 +39,7 @@ func (t table) QueryParam(name string) string { return t.query.Get(name) }
 // urlWith returns the table's URL with one query parameter changed and the row limit reset.
 func (t table) urlWith(name, value string) string {
 	query := url.Values{}
-	for key, values := range t.query {
-		query[key] = values
-	}
+	maps.Copy(query, t.query)
 	query.Del("show")
 	if query.Set(name, value); value == "" {
 		query.Del(name)

@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/internal/glob"
 	"github.com/fairlead/fairlead/internal/humantime"
@@ -159,13 +160,10 @@ func (c *Console) previewFreeze(req *pageRequest, request *adminv1.FreezeAccount
 			preview.Unmatched = append(preview.Unmatched, pattern)
 		}
 	}
-	isFrozen := map[string]bool{}
-	for _, name := range accounts {
-		isFrozen[name] = true
-	}
+	frozen := sets.New(accounts...)
 	for _, g := range targets.groups {
 		if !slices.Contains(groups, g.GetName()) && slices.ContainsFunc(g.GetWaves(), func(w *adminv1.Group_Wave) bool {
-			return slices.ContainsFunc(w.GetAccounts(), func(name string) bool { return isFrozen[name] })
+			return slices.ContainsFunc(w.GetAccounts(), frozen.Has)
 		}) {
 			preview.AffectedGroups = append(preview.AffectedGroups, g.GetName())
 		}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -43,10 +44,7 @@ func (t tokenRow) Expiry() string {
 
 // Type returns the role of a user token, "plugin" or "agent".
 func (t tokenRow) Type() string {
-	if t.GetRole() == "" {
-		return "agent"
-	}
-	return t.GetRole()
+	return cmp.Or(t.GetRole(), "agent")
 }
 
 func (c *Console) listTokens(req *pageRequest) (rows []tokenRow, err error) {

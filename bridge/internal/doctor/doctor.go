@@ -196,9 +196,7 @@ func Run(ctx context.Context, target *Target) []Finding {
 		findings := c.run(ctx, env)
 		for i := range findings {
 			findings[i].Check = c.name
-			if findings[i].Level == "" {
-				findings[i].Level = Fault
-			}
+			findings[i].Level = cmp.Or(findings[i].Level, Fault)
 		}
 		if len(findings) == 0 {
 			findings = []Finding{{Check: c.name, Level: OK, Text: c.successMessage}}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/config"
@@ -116,10 +118,7 @@ func storedAccountsHeader(ctx context.Context, cfg *config.Config, database *sto
 	if err != nil {
 		return nil
 	}
-	var names []string
-	for name := range revisions {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(revisions))
 	for _, group := range groups {
 		names = append(names, group.Name)
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -88,9 +89,7 @@ func (env *checkInput) mergedProfile() Profile {
 	var names []string
 	for _, p := range env.Profiles {
 		names = append(names, p.Name)
-		for path, value := range p.values {
-			merged.values[path] = value
-		}
+		maps.Copy(merged.values, p.values)
 	}
 	merged.Name = joinNames(names)
 	return merged

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -229,11 +230,6 @@ func (a *Authority) issueBridgeCertificate(template *x509.Certificate, now time.
 
 // ServerNames returns the names for a bridge certificate: the hostname, the loopback names and the configured names.
 func ServerNames(hostname string, configured []string) []string {
-	var names []string
-	for _, name := range append([]string{hostname, "localhost", "127.0.0.1", "::1"}, configured...) {
-		if name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
+	names := append([]string{hostname, "localhost", "127.0.0.1", "::1"}, configured...)
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

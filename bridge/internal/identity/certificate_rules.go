@@ -82,14 +82,8 @@ func matchesAnyFilter(list []dnFilter, name []byte) bool {
 }
 
 func matchesAnyPattern(patterns, names []string) bool {
-	for _, p := range patterns {
-		for _, name := range names {
-			if glob.Match(p, name) {
-				return true
-			}
-		}
-	}
-	return len(patterns) == 0
+	return len(patterns) == 0 ||
+		slices.ContainsFunc(names, func(name string) bool { return glob.MatchAny(patterns, name) })
 }
 
 // accountPatternsFor returns the account patterns of all rules that match a certificate.

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -106,9 +107,7 @@ type PluginCertificate struct {
 // DefaultPluginTTL.
 func (p *PluginAuthenticator) IssueCertificate(ctx context.Context, csr []byte, ttl time.Duration,
 	description string) (PluginCertificate, error) {
-	if ttl == 0 {
-		ttl = DefaultPluginTTL
-	}
+	ttl = cmp.Or(ttl, DefaultPluginTTL)
 	invalid := func(format string, arguments ...any) error {
 		return &AuthError{Reason: fmt.Sprintf(format, arguments...), MalformedRequest: true}
 	}

@@ -2,6 +2,8 @@ package identity
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -76,10 +78,7 @@ func (t *TokenManager) poll(ctx context.Context, last *pollState) error {
 	}
 	t.mu.Lock()
 	t.invalidateRevokedAndExpired(time.Now())
-	ids := make([]string, 0, len(t.recentlyUsedIDs))
-	for id := range t.recentlyUsedIDs {
-		ids = append(ids, id)
-	}
+	ids := slices.Collect(maps.Keys(t.recentlyUsedIDs))
 	clear(t.recentlyUsedIDs)
 	t.mu.Unlock()
 	return t.store.MarkTokensUsed(ctx, ids)

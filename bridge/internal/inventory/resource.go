@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/health"
 	"github.com/fairlead/fairlead/proto/cats"
@@ -287,16 +289,16 @@ func (r *Resource) readWorkloadStatus(m *Manifest) {
 	s := &m.Status
 	switch r.Kind {
 	case kindDeployment, kindStatefulSet:
-		r.Ready, r.Desired = s.ReadyReplicas, countOrOne(m.Spec.Replicas)
+		r.Ready, r.Desired = s.ReadyReplicas, ptr.Deref(m.Spec.Replicas, 1)
 		r.setFlag(flagUpdating, s.UpdatedReplicas < s.Replicas)
 	case kindReplicaSet:
-		r.Ready, r.Desired = s.ReadyReplicas, countOrOne(m.Spec.Replicas)
+		r.Ready, r.Desired = s.ReadyReplicas, ptr.Deref(m.Spec.Replicas, 1)
 		r.setFlag(flagScaledDown, r.Desired == 0 && s.Replicas == 0)
 	case kindDaemonSet:
 		r.Ready, r.Desired = s.NumberReady, s.DesiredNumberScheduled
 		r.setFlag(flagUpdating, s.UpdatedNumberScheduled < s.DesiredNumberScheduled)
 	case kindJob:
-		r.Ready, r.Desired = s.Succeeded, countOrOne(m.Spec.Completions)
+		r.Ready, r.Desired = s.Succeeded, ptr.Deref(m.Spec.Completions, 1)
 		if r.status.State == health.Progressing && s.Active == 0 && !m.Spec.Suspend &&
 			m.condition("Complete").Status != "True" {
 			r.flags |= flagInactive
@@ -317,11 +319,4 @@ func (r *Resource) setFlag(flag flags, isSet bool) {
 	if isSet {
 		r.flags |= flag
 	}
-}
-
-func countOrOne(count *uint32) uint32 {
-	if count == nil {
-		return 1
-	}
-	return *count
 }

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -25,10 +26,7 @@ func firstManifestTarget(data []byte) string {
 		first.Kind == "" {
 		return "manifests"
 	}
-	name := first.Metadata.Name
-	if name == "" {
-		name = first.Metadata.GenerateName + "…"
-	}
+	name := cmp.Or(first.Metadata.Name, first.Metadata.GenerateName+"…")
 	if first.Metadata.Namespace != "" {
 		return fmt.Sprintf("%s/%s %s", first.Metadata.Namespace, first.Kind, name)
 	}

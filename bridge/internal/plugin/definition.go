@@ -3,6 +3,7 @@ package plugin
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -173,11 +174,7 @@ func mergeCustomResources(declared, discovered []*linkv1.CustomResource) []any {
 		}
 		byKind[strings.ToLower(full)] = m
 	}
-	kinds := make([]string, 0, len(byKind))
-	for kind := range byKind {
-		kinds = append(kinds, kind)
-	}
-	slices.Sort(kinds)
+	kinds := slices.Sorted(maps.Keys(byKind))
 	list := make([]any, 0, len(kinds))
 	for _, kind := range kinds {
 		list = append(list, byKind[kind])

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -72,11 +73,7 @@ func (s *Service) runAssigner(ctx context.Context) {
 func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
 	as.refreshSessions(now)
 	serving := as.sessionsByAccount
-	for account := range as.uncachedSince {
-		if len(serving[account]) == 0 {
-			delete(as.uncachedSince, account)
-		}
-	}
+	maps.DeleteFunc(as.uncachedSince, func(account string, _ time.Time) bool { return len(serving[account]) == 0 })
 	standby := as.service.standbySessions()
 	for account := range standby {
 		if as.service.cachingPauseReason(account) != "" {

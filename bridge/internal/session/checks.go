@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -118,11 +119,7 @@ func (sess *session) copyAttachEpochs() map[string]uint64 {
 func (s *Service) allSessions() []*session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]*session, 0, len(s.sessionsBySecret))
-	for _, sess := range s.sessionsBySecret {
-		list = append(list, sess)
-	}
-	return list
+	return slices.Collect(maps.Values(s.sessionsBySecret))
 }
 
 // reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
@@ -177,10 +174,7 @@ func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released
 // group is not known to be in sync, it is compared with the cluster first.
 func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
 	s.mu.Lock()
-	holders := make(map[string]*session, len(s.cachingSessions))
-	for account, sess := range s.cachingSessions {
-		holders[account] = sess
-	}
+	holders := maps.Clone(s.cachingSessions)
 	s.mu.Unlock()
 	found, err := s.cfg.Cache.FindOrphanedRows(ctx, func(account string) bool { return holders[account] != nil })
 	if err != nil {

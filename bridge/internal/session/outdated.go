@@ -1,7 +1,9 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -47,9 +49,7 @@ func (o *unsupportedAgents) observeHello(hello *linkv1.Hello, remote string, now
 	if agent == nil {
 		return
 	}
-	if name == "" {
-		name = agent.GetInstance()
-	}
+	name = cmp.Or(name, agent.GetInstance())
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if link.Capability(hello.GetCapability()) >= link.Oldest {
@@ -67,11 +67,9 @@ func (o *unsupportedAgents) observeHello(hello *linkv1.Hello, remote string, now
 
 // prune drops agents that have stopped connecting. The caller holds o.mu.
 func (o *unsupportedAgents) prune(now time.Time) {
-	for name, a := range o.agents {
-		if now.Sub(a.LastSeen) > unsupportedAgentRetention {
-			delete(o.agents, name)
-		}
-	}
+	maps.DeleteFunc(o.agents, func(_ string, a UnsupportedAgent) bool {
+		return now.Sub(a.LastSeen) > unsupportedAgentRetention
+	})
 }
 
 // UnsupportedAgents returns the agents that were rejected as too old within the last hour, sorted by name.

@@ -183,10 +183,7 @@ type Summary struct {
 // Sessions returns the sessions that have received a Hello, oldest first.
 func (s *Service) Sessions() []Summary {
 	s.mu.Lock()
-	all := make([]*session, 0, len(s.sessionsBySecret))
-	for _, sess := range s.sessionsBySecret {
-		all = append(all, sess)
-	}
+	all := slices.Collect(maps.Values(s.sessionsBySecret))
 	s.mu.Unlock()
 	var list []Summary
 	for _, sess := range all {
@@ -220,10 +217,7 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 	s.draining = true
 	s.updateHealth()
 	relays := slices.Collect(maps.Keys(s.relays))
-	all := make([]*session, 0, len(s.sessionsBySecret))
-	for _, sess := range s.sessionsBySecret {
-		all = append(all, sess)
-	}
+	all := slices.Collect(maps.Values(s.sessionsBySecret))
 	s.mu.Unlock()
 	to := s.listRedirectTargets()
 	for _, sess := range all {
@@ -372,11 +366,7 @@ func (s *Service) removeSession(sess *session) {
 		delete(s.sessionsPerIdentity, subject)
 	}
 	for _, index := range []map[string]*session{s.sessionsByProcess, s.sessionsByInstanceID} {
-		for name, o := range index {
-			if o == sess {
-				delete(index, name)
-			}
-		}
+		maps.DeleteFunc(index, func(_ string, other *session) bool { return other == sess })
 	}
 	s.mu.Unlock()
 	sess.giveUpCaching("")

@@ -55,8 +55,7 @@ var ErrNoTable = errors.New("no such table")
 var ErrNameConflict = errors.New("a name that differs only in case already exists")
 
 func errorNumber(err error) uint16 {
-	var e *mysql.MySQLError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return e.Number
 	}
 	return 0

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"database/sql"
@@ -103,15 +104,9 @@ func openMySQL(opts Options) (*Store, error) {
 	// Zero makes the driver read max_allowed_packet from each server. A packet above that limit would close the
 	// connection, which looks like a network failure.
 	cfg.MaxAllowedPacket = 0
-	if cfg.Timeout == 0 {
-		cfg.Timeout = defaultConnectTimeout
-	}
-	if cfg.ReadTimeout == 0 {
-		cfg.ReadTimeout = time.Minute
-	}
-	if cfg.WriteTimeout == 0 {
-		cfg.WriteTimeout = time.Minute
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, defaultConnectTimeout)
+	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, time.Minute)
+	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, time.Minute)
 	cfg.Logger = driverLogger{opts.Log}
 	if cfg.Params == nil {
 		cfg.Params = map[string]string{}
@@ -137,10 +132,7 @@ func openMySQL(opts Options) (*Store, error) {
 
 func newStore(opts Options, connector, migrationConnector driver.Connector, host, database string) *Store {
 	db := sql.OpenDB(connector)
-	limit := opts.MaxConnections
-	if limit == 0 {
-		limit = 16
-	}
+	limit := cmp.Or(opts.MaxConnections, 16)
 	db.SetMaxOpenConns(limit)
 	db.SetMaxIdleConns(limit)
 	db.SetConnMaxIdleTime(idleConnTimeout)
@@ -183,9 +175,7 @@ func setBeforeConnect(cfg *mysql.Config, password func() (string, error)) error 
 		if err != nil {
 			return errors.Join(err, mysql.ErrInvalidConn) // ErrInvalidConn marks the failure as temporary.
 		}
-		if value != "" {
-			next.Passwd = value
-		}
+		next.Passwd = cmp.Or(value, next.Passwd)
 		return nil
 	})); err != nil {
 		return fmt.Errorf("database DSN: %w", err)

@@ -47,12 +47,7 @@ func sqlState(err error) string {
 // hasState reports whether err is an error from PostgreSQL with one of the given codes or classes.
 func hasState(err error, codes ...string) bool {
 	state := sqlState(err)
-	for _, code := range codes {
-		if strings.HasPrefix(state, code) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(state, code) })
 }
 
 // isIndexRowTooLarge reports whether a key exceeds PostgreSQL's limit of about 2,700 bytes. The server uses the same

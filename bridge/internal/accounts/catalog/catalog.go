@@ -3,6 +3,7 @@ package catalog
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
@@ -96,12 +97,9 @@ func (c Catalog) toCallAccount(a accounts.Account) call.Account {
 // matchesKind reports whether kinds contains the qualified kind, with or without its API group.
 func matchesKind(kinds []string, qualified string) bool {
 	kind, _, _ := strings.Cut(qualified, ".")
-	for _, k := range kinds {
-		if strings.EqualFold(k, qualified) || strings.EqualFold(k, kind) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(kinds, func(k string) bool {
+		return strings.EqualFold(k, qualified) || strings.EqualFold(k, kind)
+	})
 }
 
 // BlockNewAccounts implements call.Accounts.

@@ -1,6 +1,7 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,12 +71,8 @@ func (s *Service) applyDefinition(row *store.DynamicAccount, req ChangeRequest, 
 		row.Labels = d.Labels
 	}
 	row.Definition = d.AgentConfigJSON
-	if req.Origin != "" {
-		row.ImportedFrom = req.Origin
-	}
-	if d.Zone != "" {
-		row.Zone = d.Zone
-	}
+	row.ImportedFrom = cmp.Or(req.Origin, row.ImportedFrom)
+	row.Zone = cmp.Or(d.Zone, row.Zone)
 	if d.KeepKubeconfig {
 		return nil, nil
 	}

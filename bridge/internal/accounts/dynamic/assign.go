@@ -3,6 +3,7 @@ package dynamic
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -214,10 +215,7 @@ func (s *Service) syncAssignments(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	names := make([]string, 0, len(due))
-	for name := range due {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(due))
 	encrypted, revisions, err := s.opts.Store.EncryptedKubeconfigs(ctx, names)
 	if err != nil {
 		return err

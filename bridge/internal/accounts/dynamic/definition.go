@@ -206,12 +206,9 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 
 // IsSecretReference reports whether value is a Spinnaker secret reference.
 func IsSecretReference(value string) bool {
-	for _, prefix := range []string{"encrypted:", "encryptedFile:", "secret://"} {
-		if strings.HasPrefix(value, prefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{"encrypted:", "encryptedFile:", "secret://"}, func(prefix string) bool {
+		return strings.HasPrefix(value, prefix)
+	})
 }
 
 // normalizeKeys splits raw into known keys, in their canonical case, and unknown keys. It drops null values.

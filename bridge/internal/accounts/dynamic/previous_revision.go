@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -38,10 +40,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicA
 
 // assignPreviousRevisions sends agents the previous revision of accounts whose last change was rejected.
 func (s *Service) assignPreviousRevisions(ctx context.Context, due map[string][]*sessionState) error {
-	names := make([]string, 0, len(due))
-	for name := range due {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(due))
 	encrypted, err := s.opts.Store.PreviousDefinitions(ctx, names)
 	if err != nil {
 		return err

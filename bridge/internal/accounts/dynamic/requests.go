@@ -1,6 +1,7 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,9 +145,7 @@ func (s *Service) CreateOrUpdate(ctx context.Context, req ChangeRequest, d Defin
 func (s *Service) Transition(ctx context.Context, req ChangeRequest, name string, kind EventKind,
 	zone string) (store.DynamicAccount, error) {
 	return s.updateWithRetry(ctx, req, name, Event{Kind: kind}, func(row *store.DynamicAccount) ([]byte, error) {
-		if zone != "" {
-			row.Zone = zone
-		}
+		row.Zone = cmp.Or(zone, row.Zone)
 		return nil, nil
 	})
 }

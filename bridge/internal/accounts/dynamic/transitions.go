@@ -196,9 +196,7 @@ func bumpRevision(due time.Duration) func(*Account, Event) time.Duration {
 // replaceActive increases the revision of an account that agents serve or have served. It keeps the previous revision
 // until an agent serves the new one.
 func replaceActive(a *Account, e Event) time.Duration {
-	if a.PreviousRevision == 0 {
-		a.PreviousRevision = a.Revision
-	}
+	a.PreviousRevision = cmp.Or(a.PreviousRevision, a.Revision)
 	return bumpRevision(noTimer)(a, e)
 }
 

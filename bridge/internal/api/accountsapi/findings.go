@@ -1,6 +1,7 @@
 package accountsapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -120,9 +121,7 @@ func accountFindings(a *adminv1.Account, address string) (list []*adminv1.Findin
 		if a.GetAgent() != "" {
 			cause = "agent " + a.GetAgent() + " is not connected to any bridge"
 		}
-		if address != "" {
-			target = address
-		}
+		target = cmp.Or(address, target)
 		add(reasoncode.Disconnected, "agent-away", "fault",
 			cause+". Deployments fail, and Spinnaker shows the last known state",
 			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -107,10 +108,7 @@ func (a *Auditor) Record(ctx context.Context, c *AccessDecision, err error) {
 // ListAudit returns the audit log entries that match the request.
 func (a *Auditor) ListAudit(ctx context.Context,
 	r *connect.Request[adminv1.ListAuditRequest]) (*connect.Response[adminv1.ListAuditResponse], error) {
-	limit := int(r.Msg.GetLimit())
-	if limit == 0 {
-		limit = 100
-	}
+	limit := cmp.Or(int(r.Msg.GetLimit()), 100)
 	const year = 365 * 24 * time.Hour
 	list, err := a.listVisibleEntries(ctx, store.AuditFilter{
 		BeforeID: r.Msg.GetBefore(),

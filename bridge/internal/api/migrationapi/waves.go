@@ -2,6 +2,7 @@
 package migrationapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,10 +167,7 @@ func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResul
 // ListWaves returns waves with the current state of their accounts.
 func (a *WavesHandler) ListWaves(ctx context.Context,
 	r *connect.Request[adminv1.ListWavesRequest]) (*connect.Response[adminv1.ListWavesResponse], error) {
-	limit := int(r.Msg.GetLimit())
-	if limit == 0 {
-		limit = 20
-	}
+	limit := cmp.Or(int(r.Msg.GetLimit()), 20)
 	if len(r.Msg.GetWaves()) > maxWaves {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("too many waves requested: the limit is %d", maxWaves))

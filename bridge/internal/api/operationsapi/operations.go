@@ -3,6 +3,7 @@
 package operationsapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -83,10 +84,7 @@ func (o *OperationsHandler) ListOperations(ctx context.Context,
 			fmt.Errorf("limit or offset is too large: got limit %d and offset %d, but the maximums are %d and %d; filter by account, user, execution, or time",
 				m.GetLimit(), m.GetOffset(), maxPageSize, maxOffset))
 	}
-	limit := int(m.GetLimit())
-	if limit == 0 {
-		limit = defaultPageSize
-	}
+	limit := cmp.Or(int(m.GetLimit()), defaultPageSize)
 	list, err := o.History.Operations(ctx, store.OperationFilter{
 		ID:            m.GetId(),
 		Account:       m.GetAccount(),

@@ -16,6 +16,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"k8s.io/utils/ptr"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
@@ -221,18 +222,12 @@ func decodeResource(row store.RowBody) *adminv1.CachedObject {
 	count := func(desired, ready uint32) { o.Counted, o.Wanted, o.Ready = true, desired, ready }
 	switch key.Type {
 	case "deployment", "statefulSet", "replicaSet":
-		desired := uint32(1)
-		if manifest.Spec.Replicas != nil {
-			desired = *manifest.Spec.Replicas
-		}
+		desired := ptr.Deref(manifest.Spec.Replicas, 1)
 		count(desired, manifest.Status.ReadyReplicas)
 	case "daemonSet":
 		count(manifest.Status.DesiredNumberScheduled, manifest.Status.NumberReady)
 	case "job":
-		desired := uint32(1)
-		if manifest.Spec.Completions != nil {
-			desired = *manifest.Spec.Completions
-		}
+		desired := ptr.Deref(manifest.Spec.Completions, 1)
 		count(desired, manifest.Status.Succeeded)
 	case "service":
 		o.Phase = manifest.Spec.Type

@@ -1,6 +1,7 @@
 package accountcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -328,9 +329,7 @@ func printChangeResults(o *cmdutil.Options, c *cobra.Command, list []*adminv1.Dy
 			if r.GetAccount() == nil && r.GetReason() == "" {
 				state = "deleted"
 			}
-			if reason == "" {
-				reason = r.GetAccount().GetReason()
-			}
+			reason = cmp.Or(reason, r.GetAccount().GetReason())
 			output.PrintRow(w, r.GetName(), r.GetCode(), state, r.GetAccount().GetPlace(), reason)
 		}
 		if dryRun {

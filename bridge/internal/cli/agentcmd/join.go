@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -95,9 +96,7 @@ func (f *joinFlags) completeAndValidate(c *cobra.Command, o *cmdutil.Options) (e
 			return cmdutil.UsageErrorf("--%s: the value is empty; specify roles, such as --%[1]s dev,ops", flag)
 		}
 	}
-	if f.agent.RBACLevel == "" {
-		f.agent.RBACLevel = join.DefaultRBAC
-	}
+	f.agent.RBACLevel = cmp.Or(f.agent.RBACLevel, join.DefaultRBAC)
 	if f.agent.Labels, err = join.ParseLabels(f.labels); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@
 package loginstore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -90,9 +91,7 @@ func NormalizeURL(text string) string {
 // Find returns the login for a bridge, or the last login if bridge is empty. It returns nil if there is none.
 func (s Store) Find(bridge string) (*Login, error) {
 	c, err := s.read()
-	if bridge == "" {
-		bridge = c.Current
-	}
+	bridge = cmp.Or(bridge, c.Current)
 	return c.Logins[NormalizeURL(bridge)], err
 }
 

@@ -24,6 +24,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -147,12 +148,9 @@ func (p *Proxy) requireSession(next http.Handler) http.Handler {
 func (p *Proxy) hasSession(r *http.Request) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, cookie := range r.CookiesNamed(p.cookieName) {
-		if matchesSecret(cookie.Value, p.sessionID) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.CookiesNamed(p.cookieName), func(cookie *http.Cookie) bool {
+		return matchesSecret(cookie.Value, p.sessionID)
+	})
 }
 
 func matchesSecret(presented, secret string) bool {

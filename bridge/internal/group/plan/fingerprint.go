@@ -218,15 +218,7 @@ func containsFields(actual, want any) bool {
 		return true
 	case []any:
 		actual, isList := actual.([]any)
-		if !isList || len(actual) != len(want) {
-			return false
-		}
-		for i := range want {
-			if !containsFields(actual[i], want[i]) {
-				return false
-			}
-		}
-		return true
+		return isList && slices.EqualFunc(actual, want, containsFields)
 	case json.Number:
 		// Compare numbers by value, because Clouddriver writes 2 as 2.0 if it read the number from a cluster.
 		actual, _ := actual.(json.Number)

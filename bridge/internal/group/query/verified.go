@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -145,9 +147,5 @@ func (q *Reader) membersForList(ctx context.Context, group string, members []str
 
 // withoutNames returns the names that are not in omitted.
 func withoutNames(names, omitted []string) []string {
-	isOmitted := make(map[string]bool, len(omitted))
-	for _, name := range omitted {
-		isOmitted[name] = true
-	}
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return isOmitted[name] })
+	return slices.DeleteFunc(slices.Clone(names), sets.New(omitted...).Has)
 }

@@ -1,6 +1,7 @@
 package kubectl
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,12 +96,7 @@ func findVerb(arguments []string) int {
 }
 
 func supportedVerbs() string {
-	names := make([]string, 0, len(verbParsers))
-	for name := range verbParsers {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return strings.Join(names, ", ")
+	return strings.Join(slices.Sorted(maps.Keys(verbParsers)), ", ")
 }
 
 func parseGet(f *flags, arguments []string, _ []byte) (*linkv1.Operation, error) {

@@ -1,6 +1,7 @@
 package kubectl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -102,10 +103,7 @@ func hasRecordFlag(op *linkv1.Operation) bool {
 
 // unfinishedMessage returns the error text for an operation that did not run to completion, or "" if it did.
 func unfinishedMessage(op *linkv1.Operation, outcome *linkv1.Outcome) string {
-	reason := outcome.GetReason()
-	if reason == "" {
-		reason = "no reason reported"
-	}
+	reason := cmp.Or(outcome.GetReason(), "no reason reported")
 	advice := ""
 	if isMutation(op) {
 		advice = "; the cluster may have been changed, so check the resource before you retry"
@@ -171,9 +169,7 @@ func formatFailure(f *linkv1.Failure, isOnly bool) (text string, complete bool) 
 	case linkv1.Failure_CAUSE_UNREACHABLE:
 		return unreachableMessage(f.GetMessage()), true
 	default:
-		if message == "" {
-			message = "unknown failure"
-		}
+		message = cmp.Or(message, "unknown failure")
 		return message, false
 	}
 }

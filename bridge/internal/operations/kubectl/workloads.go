@@ -1,6 +1,7 @@
 package kubectl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -120,9 +121,7 @@ func parsePatch(f *flags, arguments []string, _ []byte) (*linkv1.Operation, erro
 	if f.patch == "" {
 		return nil, usageErrorf("must specify --patch or --patch-file containing the contents of the patch")
 	}
-	if f.patchType == "" {
-		f.patchType = "strategic"
-	}
+	f.patchType = cmp.Or(f.patchType, "strategic")
 	if !slices.Contains(patchTypes, strings.ToLower(f.patchType)) {
 		return nil, usageErrorf("--type must be one of %v, not %q", patchTypes, f.patchType)
 	}

@@ -113,10 +113,7 @@ func (s *Store) Put(from Agent, text []byte) error {
 		s.rejectedMetrics.Inc()
 		return fmt.Errorf("cannot parse metrics: %w", err)
 	}
-	families := make([]*dto.MetricFamily, 0, len(parsed))
-	for _, f := range parsed {
-		families = append(families, f)
-	}
+	families := slices.Collect(maps.Values(parsed))
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	accepted, rejected, series := make([]*dto.MetricFamily, 0, len(families)), 0, 0
 	for _, f := range families {
@@ -285,10 +282,7 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 			}
 		}
 	}
-	list := make([]*dto.MetricFamily, 0, len(all))
-	for _, f := range all {
-		list = append(list, f)
-	}
+	list := slices.Collect(maps.Values(all))
 	slices.SortFunc(list, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return list, nil
 }

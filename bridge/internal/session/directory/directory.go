@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/encoding/protojson"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/truncate"
@@ -75,7 +76,7 @@ type Directory struct {
 // localSession is an agent's session on this bridge.
 type localSession struct {
 	agent    store.Agent
-	accounts map[string]bool
+	accounts sets.Set[string]
 	// description is the current value of agent.DescriptionJSON. It is separate because callers read agent without the
 	// lock. writtenDescription is the value in the session's row, if it has one.
 	description, writtenDescription string
@@ -87,7 +88,7 @@ type localSession struct {
 // fairlead_session.
 type storedSession struct {
 	hasAgentRow bool
-	accounts    map[string]bool
+	accounts    sets.Set[string]
 }
 
 // New returns an empty Directory. Run populates it.
@@ -131,7 +132,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 	if d.localSessions[id] != nil {
 		return
 	}
-	d.localSessions[id] = &localSession{accounts: map[string]bool{}, close: closeSession, agent: store.Agent{
+	d.localSessions[id] = &localSession{accounts: sets.Set[string]{}, close: closeSession, agent: store.Agent{
 		SessionID:       id,
 		BridgeName:      d.opts.BridgeName,
 		Name:            agent.GetName(),
@@ -179,10 +180,10 @@ func (d *Directory) AddSessionAccount(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := d.localSessions[id]
-	if s == nil || s.accounts[account] {
+	if s == nil || s.accounts.Has(account) {
 		return
 	}
-	s.accounts[account] = true
+	s.accounts.Insert(account)
 	if d.localByAccount[account] == nil {
 		d.localByAccount[account] = map[string]*localSession{}
 	}
@@ -194,7 +195,7 @@ func (d *Directory) AddSessionAccount(id, account string) {
 func (d *Directory) RemoveSessionAccount(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s := d.localSessions[id]; s != nil && s.accounts[account] {
+	if s := d.localSessions[id]; s != nil && s.accounts.Has(account) {
 		d.removeSessionAccountLocked(s, account)
 		d.markChanged()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/wake"
@@ -235,7 +236,7 @@ func (d *Directory) reindex(others []store.Bridge, agents []store.Agent) (closer
 		address, isAlive := addresses[a.BridgeName]
 		switch {
 		case a.BridgeName == d.opts.BridgeName:
-			d.localRows[a.SessionID] = storedSession{a.HasAgentRow, toSet(a.Accounts)}
+			d.localRows[a.SessionID] = storedSession{a.HasAgentRow, sets.New(a.Accounts...)}
 			if s := d.localSessions[a.SessionID]; s != nil && a.DisconnectRequested {
 				closers = append(closers, s.close)
 			}
@@ -250,14 +251,6 @@ func (d *Directory) reindex(others []store.Bridge, agents []store.Agent) (closer
 		}
 	}
 	return closers
-}
-
-func toSet(list []string) map[string]bool {
-	m := make(map[string]bool, len(list))
-	for _, s := range list {
-		m[s] = true
-	}
-	return m
 }
 
 // runWriter writes this bridge's rows whenever they differ from its sessions. If a write fails, the next Refresh sees
@@ -286,7 +279,8 @@ type staleRows struct {
 func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 	for id, s := range d.localSessions {
 		stored := d.localRows[id]
-		missing, extra := setDifference(s.accounts, stored.accounts), setDifference(stored.accounts, s.accounts)
+		missing := s.accounts.Difference(stored.accounts).UnsortedList()
+		extra := stored.accounts.Difference(s.accounts).UnsortedList()
 		if !stored.hasAgentRow || len(missing) > 0 || s.description != s.writtenDescription {
 			a := s.agent
 			a.Accounts, a.DescriptionJSON = missing, s.description
@@ -302,16 +296,6 @@ func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 		}
 	}
 	return put, stale
-}
-
-// setDifference returns the names that are in a but not in b.
-func setDifference(a, b map[string]bool) (names []string) {
-	for name := range a {
-		if !b[name] {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // writeRows updates this bridge's rows to match its sessions.
@@ -330,7 +314,7 @@ func (d *Directory) writeRows(ctx context.Context) error {
 		}
 		d.mu.Lock()
 		for _, a := range batch {
-			stored := storedSession{true, toSet(a.Accounts)}
+			stored := storedSession{true, sets.New(a.Accounts...)}
 			maps.Copy(stored.accounts, d.localRows[a.SessionID].accounts)
 			d.localRows[a.SessionID] = stored
 			if s := d.localSessions[a.SessionID]; s != nil {

@@ -1,5 +1,7 @@
 package spinnaker
 
+import "maps"
+
 const (
 	SecretKind    = "Secret"
 	ConfigMapKind = "ConfigMap"
@@ -19,9 +21,7 @@ func (r ObjectRef) String() string { return r.Kind + " " + r.Name }
 // MergeData combines the binary and text entries of a Secret or ConfigMap.
 func MergeData(binary map[string][]byte, text map[string]string) map[string][]byte {
 	data := map[string][]byte{}
-	for key, value := range binary {
-		data[key] = value
-	}
+	maps.Copy(data, binary)
 	for key, value := range text {
 		data[key] = []byte(value)
 	}

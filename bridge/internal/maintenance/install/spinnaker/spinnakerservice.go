@@ -2,6 +2,7 @@ package spinnaker
 
 import (
 	"fmt"
+	"maps"
 
 	"go.yaml.in/yaml/v3"
 
@@ -34,9 +35,7 @@ func readSpinnakerService(file string, service *yaml.Node) (*HalyardConfig, erro
 		}
 		h.Profiles[p.Name] = ProfileFile{content, p.Origin + " of the SpinnakerService"}
 	}
-	for name, settings := range yamledit.Entries(yamledit.Get(config, "service-settings")) {
-		h.ServiceSettings[name] = settings
-	}
+	maps.Insert(h.ServiceSettings, yamledit.Entries(yamledit.Get(config, "service-settings")))
 	return h, nil
 }
 

@@ -187,8 +187,7 @@ func (c *SpringConfig) Get(key string) SpringProperty {
 
 // IgnoringErrors returns a copy of c for optional lookups. A failed lookup in the copy does not set c.err.
 func (c *SpringConfig) IgnoringErrors() *SpringConfig {
-	copied := *c
-	return &copied
+	return new(*c)
 }
 
 func (c *SpringConfig) IsTrue(key string) bool { return profile.IsTrue(c.Get(key).Text) }

@@ -249,9 +249,7 @@ func PutItem(n *yaml.Node, key string, item *yaml.Node) {
 		sequence.Content = append(sequence.Content, item)
 		return
 	}
-	if item.HeadComment == "" {
-		item.HeadComment = sequence.Content[i].HeadComment
-	}
+	item.HeadComment = cmp.Or(item.HeadComment, sequence.Content[i].HeadComment)
 	sequence.Content[i] = item
 }
 
