@@ -27,11 +27,7 @@ import (
 // Parse builds a certificate from PEM-encoded certificates and a private key. The first certificate must match the key.
 func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	out := &tls.Certificate{}
-	for rest := certificates; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for block, rest := pem.Decode(certificates); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			out.Certificate = append(out.Certificate, block.Bytes)
 		}
@@ -163,9 +159,7 @@ func (p *Pair) Get() *tls.Certificate {
 
 // Problem returns the error that prevents the files' current content from being used, or nil.
 func (p *Pair) Problem() error {
-	p.watcher.mu.Lock()
-	defer p.watcher.mu.Unlock()
-	return p.watcher.pollLocked(time.Now(), p.load)
+	return p.watcher.poll(time.Now(), p.load)
 }
 
 func (p *Pair) load() error {
@@ -228,9 +222,7 @@ func (p *Pool) Get() *x509.CertPool {
 
 // Problem returns the error that prevents the file's current content from being used, or nil.
 func (p *Pool) Problem() error {
-	p.watcher.mu.Lock()
-	defer p.watcher.mu.Unlock()
-	return p.watcher.pollLocked(time.Now(), p.load)
+	return p.watcher.poll(time.Now(), p.load)
 }
 
 func (p *Pool) load() error {
@@ -262,11 +254,7 @@ func readCertificates(name string) ([]*x509.Certificate, error) {
 		return nil, err
 	}
 	var list []*x509.Certificate
-	for rest := content; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}

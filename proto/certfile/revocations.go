@@ -124,11 +124,7 @@ func (v *revocationSet) forIssuer(issuer string) map[certificateID]time.Time {
 }
 
 func parseRevocationLists(content []byte) (lists []*x509.RevocationList, err error) {
-	for rest := content; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "X509 CRL" {
 			return nil, fmt.Errorf("PEM block %q is not a revocation list (-----BEGIN X509 CRL-----)", block.Type)
 		}

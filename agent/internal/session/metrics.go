@@ -146,12 +146,7 @@ func (m *metrics) countChange(c *linkv1.Change) {
 
 // observeOperation records a completed operation.
 func (m *metrics) observeOperation(op *linkv1.Operation, outcome *linkv1.Outcome, duration time.Duration) {
-	verb := "unknown"
-	if r := op.ProtoReflect(); r.IsValid() {
-		if f := r.WhichOneof(r.Descriptor().Oneofs().ByName("operation")); f != nil {
-			verb = string(f.Name())
-		}
-	}
+	verb := operationVerb(op)
 	result := strings.ToLower(strings.TrimPrefix(outcome.GetState().String(), "STATE_"))
 	switch {
 	case outcome.GetState() == linkv1.Outcome_STATE_DONE && len(outcome.GetFailures()) > 0:

@@ -129,7 +129,8 @@ func (c *Console) startSSOSession(w http.ResponseWriter, r *http.Request, attemp
 		return err
 	}
 	user, err := c.backend.LogIn(r, tokens.IDToken)
-	if isRejected := err != nil && !errors.Is(err, identity.ErrUnavailable) && !isClaimError(err); isRejected {
+	isRejected := err != nil && !errors.Is(err, identity.ErrUnavailable) && !identity.IsClaimError(err)
+	if isRejected {
 		return errors.New("the bridge rejected the identity provider's token; an operator can find the reason in the " +
 			"bridge log, such as a wrong clock or wrong keys in admin.oidc")
 	}
@@ -150,13 +151,8 @@ func (c *Console) renderSSOError(w http.ResponseWriter, r *http.Request, returnU
 			`later, or log in with a token. An operator can run "fairlead doctor" for details`
 	case errors.Is(err, sso.ErrExpired):
 		message += "; log in again"
-	case isClaimError(err):
+	case identity.IsClaimError(err):
 		status, message = http.StatusForbidden, "your user has no role: "+message
 	}
 	c.renderLoginForm(w, r, status, loginPage{RedirectURL: returnURL, SSOError: "Cannot log in: " + message + "."})
-}
-
-func isClaimError(err error) bool {
-	_, found := errors.AsType[*identity.ClaimError](err)
-	return found
 }

@@ -59,7 +59,7 @@ func (c *Console) refreshSession(w http.ResponseWriter, r *http.Request, s sessi
 		c.revoke(r, s, tokens.RefreshToken)
 		return session{}
 	}
-	if isClaimError(err) {
+	if identity.IsClaimError(err) {
 		c.clearSession(w, r)
 		return session{}
 	}

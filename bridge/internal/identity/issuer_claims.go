@@ -15,6 +15,9 @@ type ClaimError struct {
 	message string
 }
 
+// IsClaimError reports whether err rejects a valid token from an identity provider because no rule grants it a role.
+func IsClaimError(err error) bool { return errors.As(err, new(*ClaimError)) }
+
 func (e *ClaimError) Error() string { return e.message }
 
 // Is reports whether target is ErrUnauthenticated.

@@ -15,13 +15,13 @@ import (
 )
 
 func isHalyardConfig(document *yaml.Node) bool {
-	return nodeAt(document, "deploymentConfigurations").Kind == yaml.SequenceNode
+	return NodeAt(document, "deploymentConfigurations").Kind == yaml.SequenceNode
 }
 
 // HalyardDeployment returns the name and the settings of the current deployment in Halyard's config file.
 func HalyardDeployment(file string, config *yaml.Node) (name string, deployment *yaml.Node, err error) {
 	name = cmp.Or(scalarAt(config, "currentDeployment"), "default")
-	for _, item := range nodeAt(config, "deploymentConfigurations").Content {
+	for _, item := range NodeAt(config, "deploymentConfigurations").Content {
 		if item = yamltree.ResolveAlias(item); scalarAt(item, "name") == name && filepath.IsLocal(name) {
 			return name, item, nil
 		}
@@ -101,12 +101,12 @@ func generatedProfile(deployment *yaml.Node) Profile {
 				&yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: value.Line}, value)
 		}
 	}
-	for _, provider := range entries(nodeAt(deployment, "providers")) {
+	for _, provider := range entries(NodeAt(deployment, "providers")) {
 		if !IsFalse(scalarAt(provider.Value, "enabled")) {
 			add(provider.Key.Value, provider.Value)
 		}
 	}
-	add("spinnaker", nodeAt(deployment, "spinnaker"))
-	add("services.fiat.enabled", nodeAt(deployment, "security", "authz", "enabled"))
+	add("spinnaker", NodeAt(deployment, "spinnaker"))
+	add("services.fiat.enabled", NodeAt(deployment, "security", "authz", "enabled"))
 	return Profile{Documents: []*yaml.Node{root}}
 }

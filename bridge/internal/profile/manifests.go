@@ -13,7 +13,7 @@ import (
 // Objects returns the documents, with each Kubernetes List replaced by its items.
 func Objects(documents []*yaml.Node) (objects []*yaml.Node) {
 	for _, document := range documents {
-		items, kind := nodeAt(document, "items"), scalarAt(document, "kind")
+		items, kind := NodeAt(document, "items"), scalarAt(document, "kind")
 		if items.Kind != yaml.SequenceNode || kind != "" && !strings.HasSuffix(kind, "List") {
 			objects = append(objects, document)
 			continue
@@ -30,7 +30,7 @@ func Objects(documents []*yaml.Node) (objects []*yaml.Node) {
 // IsSpinnakerService reports whether an object is a SpinnakerService, or an excerpt of one that has no kind.
 func IsSpinnakerService(object *yaml.Node) bool {
 	return scalarAt(object, "kind") == "SpinnakerService" ||
-		nodeAt(object, "spec", "spinnakerConfig").Kind == yaml.MappingNode
+		NodeAt(object, "spec", "spinnakerConfig").Kind == yaml.MappingNode
 }
 
 // CheckSingleService returns an error if the profiles belong to more than one Spinnaker installation. It accepts a
@@ -56,9 +56,9 @@ func CheckSingleService(file string, profiles []Profile) error {
 // ServiceProfiles returns the Clouddriver profiles that the user wrote in a SpinnakerService. If two profiles have the
 // same name, the later one applies.
 func ServiceProfiles(file string, service *yaml.Node) (profiles []Profile, err error) {
-	config := nodeAt(service, "spec", "spinnakerConfig")
+	config := NodeAt(service, "spec", "spinnakerConfig")
 	for _, section := range []string{"files", "profiles"} {
-		n := nodeAt(config, section)
+		n := NodeAt(config, section)
 		if n.Kind != 0 && n.Kind != yaml.MappingNode && !yamltree.IsNull(n) {
 			return nil, fmt.Errorf("%s:%d: spec.spinnakerConfig.%s: expected a YAML mapping", file, n.Line, section)
 		}
@@ -85,7 +85,7 @@ func ServiceProfiles(file string, service *yaml.Node) (profiles []Profile, err e
 // dataProfiles returns the Clouddriver profiles in a ConfigMap or Secret.
 func dataProfiles(file string, object *yaml.Node) (profiles []Profile, err error) {
 	for _, section := range []string{"data", "stringData"} {
-		for _, entry := range entries(nodeAt(object, section)) {
+		for _, entry := range entries(NodeAt(object, section)) {
 			p, value := Profile{Name: entry.Key.Value}, entry.Value
 			if !isProfileName(p.Name) {
 				continue

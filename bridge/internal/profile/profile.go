@@ -45,7 +45,7 @@ func Parse(file string, content []byte) ([]Profile, error) {
 		switch kind := scalarAt(object, "kind"); {
 		case IsSpinnakerService(object):
 			found, err = ServiceProfiles(file, object)
-			generated := generatedProfile(nodeAt(object, "spec", "spinnakerConfig", "config"))
+			generated := generatedProfile(NodeAt(object, "spec", "spinnakerConfig", "config"))
 			generated.Service = object
 			found = append(found, generated)
 		case kind == "ConfigMap" || kind == "Secret":
@@ -85,7 +85,7 @@ func KubernetesAccountNames(file string, content []byte) (names []string, err er
 	documents, err := Documents(file, content)
 	for _, document := range documents {
 		for _, list := range []*yaml.Node{
-			nodeAt(document, "kubernetes", "accounts"), nodeAt(document, "kubernetes.accounts"),
+			NodeAt(document, "kubernetes", "accounts"), NodeAt(document, "kubernetes.accounts"),
 		} {
 			if list.Kind != 0 && list.Kind != yaml.SequenceNode && !yamltree.IsNull(list) {
 				return nil, fmt.Errorf("%s:%d: kubernetes.accounts: expected a list", file, list.Line)
@@ -177,8 +177,8 @@ func entries(n *yaml.Node) []yamltree.MappingEntry {
 	return found
 }
 
-// nodeAt returns the node at a path of nested keys, or an empty node if there is none.
-func nodeAt(n *yaml.Node, path ...string) *yaml.Node {
+// NodeAt returns the node at a path of nested keys, or an empty node if there is none.
+func NodeAt(n *yaml.Node, path ...string) *yaml.Node {
 	for _, name := range path {
 		next := &yaml.Node{}
 		for _, entry := range entries(n) {
@@ -192,7 +192,7 @@ func nodeAt(n *yaml.Node, path ...string) *yaml.Node {
 }
 
 func scalarAt(n *yaml.Node, path ...string) string {
-	if n = nodeAt(n, path...); yamltree.IsNull(n) {
+	if n = NodeAt(n, path...); yamltree.IsNull(n) {
 		return ""
 	}
 	return n.Value

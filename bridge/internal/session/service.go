@@ -182,11 +182,8 @@ type Summary struct {
 
 // Sessions returns the sessions that have received a Hello, oldest first.
 func (s *Service) Sessions() []Summary {
-	s.mu.Lock()
-	all := slices.Collect(maps.Values(s.sessionsBySecret))
-	s.mu.Unlock()
 	var list []Summary
-	for _, sess := range all {
+	for _, sess := range s.allSessions() {
 		if i, ok := sess.summary(); ok {
 			list = append(list, i)
 		}

@@ -135,7 +135,7 @@ func (s *Server) requireIdentity(next http.Handler,
 			// issuer. It was logged above.
 			code, status, err = connect.CodeUnavailable, http.StatusServiceUnavailable, errCannotVerifyToken
 		}
-		if isClaimError(err) {
+		if identity.IsClaimError(err) {
 			code, status = connect.CodePermissionDenied, http.StatusForbidden
 		}
 		if errorWriter.IsSupported(r) {
@@ -174,7 +174,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 	default:
 		return id, errInvalidToken
 	}
-	if errors.Is(err, identity.ErrUnauthenticated) && !isClaimError(err) {
+	if errors.Is(err, identity.ErrUnauthenticated) && !identity.IsClaimError(err) {
 		// Log the reason, but do not reveal it to the unauthenticated caller.
 		s.opts.Log.Info("token rejected", "reason", err.Error())
 		return id, errInvalidToken
@@ -183,12 +183,6 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 		err = errInvalidToken
 	}
 	return id, err
-}
-
-// isClaimError reports whether err rejects a valid token from an identity provider because no rule grants it a role.
-func isClaimError(err error) bool {
-	var claimErr *identity.ClaimError
-	return errors.As(err, &claimErr)
 }
 
 // requireOperator restricts a handler to operators. It protects the pprof endpoints, because profiles expose memory

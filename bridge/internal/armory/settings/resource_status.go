@@ -130,7 +130,7 @@ func (c *statusConverter) convertSetting(l leaf) {
 
 // convertKindItem converts an item of the list "kind", which has the fields name and status.
 func (c *statusConverter) convertKindItem(item *yaml.Node) {
-	name := nodeAt(yamltree.ResolveAlias(item), "name").Value
+	name := profile.NodeAt(yamltree.ResolveAlias(item), "name").Value
 	if name == "" {
 		c.report(leaf{path: "kind", line: item.Line}, Unknown,
 			"the item has no name; add one such as CronTab.stable.example.com")
@@ -257,16 +257,4 @@ func (r *statusRule) expressions() (healthy, failed string) {
 		return healthy, anyOf(append(slices.Clone(r.failedExprs), "!("+anyOf(r.stableExprs)+")"))
 	}
 	return healthy, anyOf(r.failedExprs)
-}
-
-// nodeAt returns the value of a key in a mapping, or an empty node if there is none.
-func nodeAt(n *yaml.Node, name string) *yaml.Node {
-	keys, _ := yamltree.MappingEntries(n, yamltree.CaseSensitive)
-	n = &yaml.Node{}
-	for _, k := range keys {
-		if k.Key.Value == name {
-			n = k.Value
-		}
-	}
-	return n
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
+	"github.com/fairlead/fairlead/bridge/internal/cli/output"
 	"github.com/fairlead/fairlead/bridge/internal/identity/join"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
@@ -183,18 +184,13 @@ func installationToStruct(in *join.Installation) (*structpb.Struct, error) {
 	for key, value := range in.Labels {
 		labels[key] = value
 	}
-	list := func(texts []string) (items []any) {
-		for _, text := range texts {
-			items = append(items, text)
-		}
-		return items
-	}
 	return structpb.NewStruct(map[string]any{
 		"account": in.Account, "namespace": in.Namespace, "rbac": in.RBACLevel, "address": in.BridgeAddress,
-		"caPin":  in.CAPin,
-		"labels": labels, "permissions": map[string]any{"READ": list(in.ReadRoles), "WRITE": list(in.WriteRoles)},
-		"image": in.Image(), "imagePullSecret": in.ImagePullSecret, "tokenId": in.TokenID, "token": in.Token,
-		"manifest": in.Manifest, "installMethods": methods, "warnings": list(in.Warnings),
+		"caPin":       in.CAPin,
+		"labels":      labels,
+		"permissions": map[string]any{"READ": output.ToList(in.ReadRoles), "WRITE": output.ToList(in.WriteRoles)},
+		"image":       in.Image(), "imagePullSecret": in.ImagePullSecret, "tokenId": in.TokenID, "token": in.Token,
+		"manifest": in.Manifest, "installMethods": methods, "warnings": output.ToList(in.Warnings),
 	})
 }
 

@@ -46,11 +46,11 @@ func printUser(o *cmdutil.Options, c *cobra.Command, route cmdutil.BridgeRoute, 
 	} else if o.TokenFile != "" {
 		credentials = "token file " + o.TokenFile
 	}
-	fields := map[string]any{"user": user.Name, "role": user.Role, "accounts": toList(user.Accounts),
+	fields := map[string]any{"user": user.Name, "role": user.Role, "accounts": output.ToList(user.Accounts),
 		"bridge": bridge, "credentials": credentials}
 	isLimited := identity.Role(user.Role).IsLimited()
 	if isLimited {
-		fields["visibleAccounts"] = toList(user.VisibleAccounts)
+		fields["visibleAccounts"] = output.ToList(user.VisibleAccounts)
 	}
 	document, err := structpb.NewStruct(fields)
 	if err != nil {
@@ -71,11 +71,4 @@ func printUser(o *cmdutil.Options, c *cobra.Command, route cmdutil.BridgeRoute, 
 		output.PrintRow(w, "Bridge:", bridge)
 		output.PrintRow(w, "Credentials:", credentials)
 	})
-}
-
-func toList(texts []string) (list []any) {
-	for _, text := range texts {
-		list = append(list, text)
-	}
-	return list
 }

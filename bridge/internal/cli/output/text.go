@@ -74,3 +74,11 @@ func TruncateList(list []string) string {
 	const maxItems = 5
 	return english.List(list, maxItems)
 }
+
+// ToList converts strings to the list type that structpb accepts.
+func ToList(texts []string) (list []any) {
+	for _, text := range texts {
+		list = append(list, text)
+	}
+	return list
+}

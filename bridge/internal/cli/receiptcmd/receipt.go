@@ -125,15 +125,8 @@ func loadPublicKey(o *cmdutil.Options, c *cobra.Command, file string) (string, e
 		}
 		return string(text), err
 	}
-	client, err := o.Client()
-	if err != nil {
-		return "", err
-	}
-	response, err := client.GetReceiptKey(c.Context(), connect.NewRequest(&adminv1.GetReceiptKeyRequest{}))
-	if err != nil {
-		return "", err
-	}
-	return response.Msg.GetPublicKey(), nil
+	response, err := cmdutil.Call(o, c, cmdutil.AdminClient.GetReceiptKey, &adminv1.GetReceiptKeyRequest{})
+	return response.GetPublicKey(), err
 }
 
 func verifyReceipts(o *cmdutil.Options, c *cobra.Command, file, keyFile string) error {

@@ -116,12 +116,7 @@ func (o *Override) Matches(account string, accountLabels map[string]string) bool
 	if len(o.Accounts) > 0 && !glob.MatchAny(o.Accounts, account) {
 		return false
 	}
-	for label, pattern := range o.Labels {
-		if value, found := accountLabels[label]; !found || !glob.Match(pattern, value) {
-			return false
-		}
-	}
-	return true
+	return matchLabels(o.Labels, accountLabels)
 }
 
 func (o *Override) matchesAny(labelsByMember map[string]map[string]string) bool {
