@@ -51,13 +51,12 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 // newDynamicAccountService creates the service that assigns dynamic accounts to agents.
 func (b *Bridge) newDynamicAccountService() *dynamic.Service {
 	return dynamic.New(dynamic.Options{
-		Store:          b.store,
-		Registry:       b.accountRegistry,
-		Directory:      b.directory,
-		Keyring:        b.keyring,
-		BridgeName:     b.cfg.Name,
-		AllowedServers: b.cfg.Accounts.Dynamic.Servers,
-		Log:            b.log,
+		Store:      b.store,
+		Registry:   b.accountRegistry,
+		Directory:  b.directory,
+		Keyring:    b.keyring,
+		BridgeName: b.cfg.Name,
+		Log:        b.log,
 	})
 }
 

@@ -131,7 +131,7 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		rediscoverLimiter:   rate.NewLimiter(rate.Every(minRediscoverInterval), rediscoverBurst),
 	}
 	c.reachability.onChange = func() {
-		_, problem := c.reachability.status()
+		problem := c.reachability.currentProblem()
 		if problem.code != "" {
 			problem.message = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem.message)
 		} else {

@@ -59,10 +59,10 @@ func (r *reachabilityTracker) record(err error) {
 	}
 }
 
-func (r *reachabilityTracker) status() (last time.Time, problem accountProblem) {
+func (r *reachabilityTracker) currentProblem() accountProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.lastResponseAt, r.problem
+	return r.problem
 }
 
 // checkReachability reports whether the API server responds, after a list or watch has failed with err. An error

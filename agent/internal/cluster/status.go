@@ -24,9 +24,7 @@ type Status struct {
 	Problem string
 	// CredentialsRejected is set if the API server rejects the credentials. Problem has the details.
 	CredentialsRejected bool
-	// LastResponseAt is the time of the API server's last response, or zero if the server has never responded.
-	LastResponseAt time.Time
-	Kinds          []KindStatus
+	Kinds               []KindStatus
 	// ListFailures holds the kinds and namespaces that cannot be listed or watched.
 	ListFailures []*linkv1.ListFailure
 }
@@ -179,10 +177,9 @@ func (c *Cluster) allStates() []*kindState {
 
 // Status returns the account's current state.
 func (c *Cluster) Status() Status {
-	last, _ := c.reachability.status()
 	f := c.infoCollector.snapshot()
 	s := Status{Account: c.account.Name, Server: c.connection.server, Version: f.GetServerVersion(),
-		LastResponseAt: last, ListFailures: f.GetListFailures()}
+		ListFailures: f.GetListFailures()}
 	s.Problem, s.CredentialsRejected = c.infoCollector.clusterProblem()
 	for _, k := range c.allStates() {
 		s.Kinds = append(s.Kinds, k.snapshot())

@@ -131,9 +131,6 @@ type Session struct {
 // State is the session status that the health endpoint reports.
 type State struct {
 	Connected bool
-	// ChangedAt is when Connected or Problem last changed.
-	ChangedAt time.Time
-	Address   string
 	// Problem is the reason why the agent is not connected.
 	Problem string
 	// RejectedAccounts maps each account that the bridge has rejected to the bridge's reason.
@@ -192,8 +189,6 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		wakeOperationWriter: make(chan struct{}, 1),
 		wakeActionLoop:      make(chan struct{}, 1),
 		state: State{
-			ChangedAt:        time.Now(),
-			Address:          cfg.Address,
 			RejectedAccounts: map[string]string{},
 			Problem:          "not connected yet",
 		},
@@ -329,10 +324,7 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 func (s *Session) recordDisconnect(address string, result connectionResult, delay time.Duration) {
 	problem := result.reason
 	s.mu.Lock()
-	if s.state.Connected || s.state.Problem != problem {
-		s.state.ChangedAt = time.Now()
-	}
-	s.state.Connected, s.state.Problem, s.state.Address = false, problem, address
+	s.state.Connected, s.state.Problem = false, problem
 	s.mu.Unlock()
 	level := slog.LevelWarn
 	if result.permanentFailure {

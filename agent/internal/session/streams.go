@@ -35,7 +35,7 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient, acti
 func (c *connection) handleWelcome(w *linkv1.Welcome) {
 	s := c.session
 	s.mu.Lock()
-	s.state.Connected, s.state.ChangedAt, s.state.Problem = true, time.Now(), ""
+	s.state.Connected, s.state.Problem = true, ""
 	s.mu.Unlock()
 	s.metrics.connections.Inc()
 	if interval := time.Duration(w.GetMetricsIntervalMs()) * time.Millisecond; interval > 0 &&

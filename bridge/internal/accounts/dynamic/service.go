@@ -62,9 +62,7 @@ type Options struct {
 	Keyring   *identity.Keyring
 	// BridgeName is this bridge's name.
 	BridgeName string
-	// AllowedServers lists the API servers that kubeconfigs may use. See MinifyKubeconfig.
-	AllowedServers []string
-	Log            *slog.Logger
+	Log        *slog.Logger
 }
 
 // Service manages dynamic accounts. It is safe for concurrent use.

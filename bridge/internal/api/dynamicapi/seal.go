@@ -19,10 +19,7 @@ import (
 type StoredKubeconfigs interface {
 	ReplaceWithReference(ctx context.Context, who, name string, history bool) error
 	RestoreKubeconfig(ctx context.Context, who, name string) error
-	RestoreIfReferenced(ctx context.Context, who, name string) error
 	HasKubeconfigReference(ctx context.Context, name string) (bool, error)
-	// OriginOf returns the origin for an account that is copied from Clouddriver's storage.
-	OriginOf(ctx context.Context, name string) (origin string, err error)
 }
 
 // These values of ChangeDynamicAccountsRequest.Change modify the kubeconfig in Clouddriver's storage. See
