@@ -342,6 +342,10 @@ func TestRun_WatchesOnlyConfiguredNamespaces(t *testing.T) {
 	if !slices.Equal(denied, []string{other.namespace}) {
 		t.Error(denied)
 	}
+	f.eventually("the cluster info is sent", func() (isSent bool) {
+		f.sink.withLock(func() { isSent = len(f.sink.facts.GetCustomResources()) > 0 })
+		return isSent
+	})
 	f.sink.withLock(func() {
 		facts := f.sink.facts
 		if !slices.Equal(facts.GetNamespaces(), []string{f.namespace, other.namespace}) ||

@@ -19,9 +19,11 @@ func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
 	f.run()
 	kinds := cats.DefaultTypes()
 	f.eventually("all kinds are live", func() bool { return f.sink.isLive(kinds...) })
-	if duration, known := f.cluster.ListDuration(); !known || duration <= 0 {
-		t.Errorf("they were listed in %s, known: %t", duration, known)
-	}
+	// The duration includes the lists of namespaces and CRDs, which can finish last.
+	f.eventually("the list duration is known", func() bool {
+		duration, known := f.cluster.ListDuration()
+		return known && duration > 0
+	})
 	f.cluster.SetStandby(true)
 	isSuspended := func(k KindStatus) bool { return k.State == "resting" || !slices.Contains(kinds, k.Kind) }
 	f.eventually("no kind is watched", func() bool {
