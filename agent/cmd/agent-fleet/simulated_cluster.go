@@ -198,6 +198,9 @@ func (e simulatedExecutor) Run(ctx context.Context, op *linkv1.Operation, output
 		err = d.writeJSON(output)
 	}
 	outcome := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
+	if err == nil && op.GetGet().GetDiagnose() {
+		outcome.RestartCount = new(uint64(0)) // A real agent also reports this for a workload without restarts.
+	}
 	if err != nil {
 		outcome.Failures = []*linkv1.Failure{{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}}
 	}
