@@ -9884,7 +9884,9 @@ type SyncGroupRequest struct {
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Run the sync in the background, where it continues if the caller disconnects. The call returns only rollout_id as
 	// soon as the rollout has started, or the usual result if no rollout is needed. It cannot be combined with dry_run.
-	NoWait        bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
+	NoWait bool `protobuf:"varint,4,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
+	// Also replace manual edits, and changes that are or may be newer than the group's last deploy.
+	Overwrite     bool `protobuf:"varint,5,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9947,6 +9949,13 @@ func (x *SyncGroupRequest) GetNoWait() bool {
 	return false
 }
 
+func (x *SyncGroupRequest) GetOverwrite() bool {
+	if x != nil {
+		return x.Overwrite
+	}
+	return false
+}
+
 type SyncGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of objects in the group's desired state: at most 1,000.
@@ -9954,14 +9963,17 @@ type SyncGroupResponse struct {
 	// The objects that have since changed in another way, such as by a patch or a stopped rollout. The sync skips them.
 	Outdated []string                     `protobuf:"bytes,2,rep,name=outdated,proto3" json:"outdated,omitempty"`
 	Accounts []*SyncGroupResponse_Account `protobuf:"bytes,3,rep,name=accounts,proto3" json:"accounts,omitempty"`
-	// Why the rollout of the sync was rejected or stopped; empty if it succeeded.
+	// Why the rollout of the sync was rejected or stopped; empty if it succeeded. The sync is complete only if, in
+	// addition, no entry of lacked has a problem.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// The cause and the next step for each outdated object that a recent rollout explains.
+	// The cause and the next step for each outdated object.
 	OutdatedCauses map[string]string `protobuf:"bytes,5,rep,name=outdated_causes,json=outdatedCauses,proto3" json:"outdated_causes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The rollout that a sync with no_wait has started.
 	RolloutId string `protobuf:"bytes,6,opt,name=rollout_id,json=rolloutId,proto3" json:"rollout_id,omitempty"`
 	// The reason code of the error.
-	ErrorCode     string `protobuf:"bytes,7,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorCode string `protobuf:"bytes,7,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	// The reason code of each entry of outdated_causes.
+	OutdatedCodes map[string]string `protobuf:"bytes,8,rep,name=outdated_codes,json=outdatedCodes,proto3" json:"outdated_codes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10043,6 +10055,13 @@ func (x *SyncGroupResponse) GetErrorCode() string {
 		return x.ErrorCode
 	}
 	return ""
+}
+
+func (x *SyncGroupResponse) GetOutdatedCodes() map[string]string {
+	if x != nil {
+		return x.OutdatedCodes
+	}
+	return nil
 }
 
 type ListRolloutsRequest struct {
@@ -11420,7 +11439,8 @@ func (x *ListGroupValuesResponse_Value) GetAccounts() []string {
 type SyncGroupResponse_Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The objects that were out of sync. Empty if the member was in sync.
+	// The objects that were out of sync or could not be checked. Empty if the member was in sync. If any objects are
+	// outdated, the first of them is listed with the problem code Outdated.
 	Lacked        []*SyncGroupResponse_Lacking `protobuf:"bytes,2,rep,name=lacked,proto3" json:"lacked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11428,7 +11448,7 @@ type SyncGroupResponse_Account struct {
 
 func (x *SyncGroupResponse_Account) Reset() {
 	*x = SyncGroupResponse_Account{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11440,7 +11460,7 @@ func (x *SyncGroupResponse_Account) String() string {
 func (*SyncGroupResponse_Account) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[169]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11453,7 +11473,7 @@ func (x *SyncGroupResponse_Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Account.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Account) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 1}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 2}
 }
 
 func (x *SyncGroupResponse_Account) GetName() string {
@@ -11477,15 +11497,17 @@ type SyncGroupResponse_Lacking struct {
 	// The object did not exist. If false, it had a different version.
 	Missing bool `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
 	// Why the object was not synced or is not healthy; empty if it was synced, or would be.
-	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
-	ProblemCode   string `protobuf:"bytes,4,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	Problem     string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	ProblemCode string `protobuf:"bytes,4,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	// The object is known to exist and to differ. If neither missing nor differs is set, it could not be checked.
+	Differs       bool `protobuf:"varint,5,opt,name=differs,proto3" json:"differs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SyncGroupResponse_Lacking) Reset() {
 	*x = SyncGroupResponse_Lacking{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11497,7 +11519,7 @@ func (x *SyncGroupResponse_Lacking) String() string {
 func (*SyncGroupResponse_Lacking) ProtoMessage() {}
 
 func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[170]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11510,7 +11532,7 @@ func (x *SyncGroupResponse_Lacking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncGroupResponse_Lacking.ProtoReflect.Descriptor instead.
 func (*SyncGroupResponse_Lacking) Descriptor() ([]byte, []int) {
-	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 2}
+	return file_fairlead_admin_v1_admin_proto_rawDescGZIP(), []int{142, 3}
 }
 
 func (x *SyncGroupResponse_Lacking) GetObject() string {
@@ -11541,6 +11563,13 @@ func (x *SyncGroupResponse_Lacking) GetProblemCode() string {
 	return ""
 }
 
+func (x *SyncGroupResponse_Lacking) GetDiffers() bool {
+	if x != nil {
+		return x.Differs
+	}
+	return false
+}
+
 type Rollout_Wave struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Members []*Rollout_Member      `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
@@ -11556,7 +11585,7 @@ type Rollout_Wave struct {
 
 func (x *Rollout_Wave) Reset() {
 	*x = Rollout_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11568,7 +11597,7 @@ func (x *Rollout_Wave) String() string {
 func (*Rollout_Wave) ProtoMessage() {}
 
 func (x *Rollout_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[171]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11633,7 +11662,7 @@ type Rollout_Member struct {
 
 func (x *Rollout_Member) Reset() {
 	*x = Rollout_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11645,7 +11674,7 @@ func (x *Rollout_Member) String() string {
 func (*Rollout_Member) ProtoMessage() {}
 
 func (x *Rollout_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[172]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11724,7 +11753,7 @@ type Diff_Resource struct {
 
 func (x *Diff_Resource) Reset() {
 	*x = Diff_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11736,7 +11765,7 @@ func (x *Diff_Resource) String() string {
 func (*Diff_Resource) ProtoMessage() {}
 
 func (x *Diff_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[173]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11803,7 +11832,7 @@ type Diff_Variant struct {
 
 func (x *Diff_Variant) Reset() {
 	*x = Diff_Variant{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11815,7 +11844,7 @@ func (x *Diff_Variant) String() string {
 func (*Diff_Variant) ProtoMessage() {}
 
 func (x *Diff_Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[174]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11911,7 +11940,7 @@ type Diff_Change struct {
 
 func (x *Diff_Change) Reset() {
 	*x = Diff_Change{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +11952,7 @@ func (x *Diff_Change) String() string {
 func (*Diff_Change) ProtoMessage() {}
 
 func (x *Diff_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[175]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12013,7 +12042,7 @@ type Rollback_Member struct {
 
 func (x *Rollback_Member) Reset() {
 	*x = Rollback_Member{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12025,7 +12054,7 @@ func (x *Rollback_Member) String() string {
 func (*Rollback_Member) ProtoMessage() {}
 
 func (x *Rollback_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[177]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12101,7 +12130,7 @@ type Rollback_Resource struct {
 
 func (x *Rollback_Resource) Reset() {
 	*x = Rollback_Resource{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12113,7 +12142,7 @@ func (x *Rollback_Resource) String() string {
 func (*Rollback_Resource) ProtoMessage() {}
 
 func (x *Rollback_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[178]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12202,7 +12231,7 @@ type Group_Last struct {
 
 func (x *Group_Last) Reset() {
 	*x = Group_Last{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12214,7 +12243,7 @@ func (x *Group_Last) String() string {
 func (*Group_Last) ProtoMessage() {}
 
 func (x *Group_Last) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[179]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12320,7 +12349,7 @@ type Group_Wave struct {
 
 func (x *Group_Wave) Reset() {
 	*x = Group_Wave{}
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12332,7 +12361,7 @@ func (x *Group_Wave) String() string {
 func (*Group_Wave) ProtoMessage() {}
 
 func (x *Group_Wave) ProtoReflect() protoreflect.Message {
-	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[180]
+	mi := &file_fairlead_admin_v1_admin_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13169,12 +13198,13 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"(\n" +
 	"\x12DeleteGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x15\n" +
-	"\x13DeleteGroupResponse\"v\n" +
+	"\x13DeleteGroupResponse\"\x94\x01\n" +
 	"\x10SyncGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x17\n" +
-	"\ano_wait\x18\x04 \x01(\bR\x06noWait\"\xec\x04\n" +
+	"\ano_wait\x18\x04 \x01(\bR\x06noWait\x12\x1c\n" +
+	"\toverwrite\x18\x05 \x01(\bR\toverwrite\"\xa9\x06\n" +
 	"\x11SyncGroupResponse\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\rR\aobjects\x12\x1a\n" +
 	"\boutdated\x18\x02 \x03(\tR\boutdated\x12H\n" +
@@ -13184,18 +13214,23 @@ const file_fairlead_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"rollout_id\x18\x06 \x01(\tR\trolloutId\x12\x1d\n" +
 	"\n" +
-	"error_code\x18\a \x01(\tR\terrorCode\x1aA\n" +
+	"error_code\x18\a \x01(\tR\terrorCode\x12^\n" +
+	"\x0eoutdated_codes\x18\b \x03(\v27.fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntryR\routdatedCodes\x1aA\n" +
 	"\x13OutdatedCausesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12OutdatedCodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
-	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1ax\n" +
+	"\x06lacked\x18\x02 \x03(\v2,.fairlead.admin.v1.SyncGroupResponse.LackingR\x06lacked\x1a\x92\x01\n" +
 	"\aLacking\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12!\n" +
-	"\fproblem_code\x18\x04 \x01(\tR\vproblemCode\"\xa3\x01\n" +
+	"\fproblem_code\x18\x04 \x01(\tR\vproblemCode\x12\x18\n" +
+	"\adiffers\x18\x05 \x01(\bR\adiffers\"\xa3\x01\n" +
 	"\x13ListRolloutsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
@@ -13451,7 +13486,7 @@ func file_fairlead_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_fairlead_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 182)
+var file_fairlead_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
 var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	(RotationProgress_State)(0),            // 0: fairlead.admin.v1.RotationProgress.State
 	(*ErrorDetail)(nil),                    // 1: fairlead.admin.v1.ErrorDetail
@@ -13623,42 +13658,43 @@ var file_fairlead_admin_v1_admin_proto_goTypes = []any{
 	nil,                                    // 167: fairlead.admin.v1.MigrationScope.KubeconfigsEntry
 	(*ListGroupValuesResponse_Value)(nil),  // 168: fairlead.admin.v1.ListGroupValuesResponse.Value
 	nil,                                    // 169: fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	(*SyncGroupResponse_Account)(nil),      // 170: fairlead.admin.v1.SyncGroupResponse.Account
-	(*SyncGroupResponse_Lacking)(nil),      // 171: fairlead.admin.v1.SyncGroupResponse.Lacking
-	(*Rollout_Wave)(nil),                   // 172: fairlead.admin.v1.Rollout.Wave
-	(*Rollout_Member)(nil),                 // 173: fairlead.admin.v1.Rollout.Member
-	(*Diff_Resource)(nil),                  // 174: fairlead.admin.v1.Diff.Resource
-	(*Diff_Variant)(nil),                   // 175: fairlead.admin.v1.Diff.Variant
-	(*Diff_Change)(nil),                    // 176: fairlead.admin.v1.Diff.Change
-	nil,                                    // 177: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	(*Rollback_Member)(nil),                // 178: fairlead.admin.v1.Rollback.Member
-	(*Rollback_Resource)(nil),              // 179: fairlead.admin.v1.Rollback.Resource
-	(*Group_Last)(nil),                     // 180: fairlead.admin.v1.Group.Last
-	(*Group_Wave)(nil),                     // 181: fairlead.admin.v1.Group.Wave
-	nil,                                    // 182: fairlead.admin.v1.Group.Last.AccountsEntry
-	(*timestamppb.Timestamp)(nil),          // 183: google.protobuf.Timestamp
+	nil,                                    // 170: fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	(*SyncGroupResponse_Account)(nil),      // 171: fairlead.admin.v1.SyncGroupResponse.Account
+	(*SyncGroupResponse_Lacking)(nil),      // 172: fairlead.admin.v1.SyncGroupResponse.Lacking
+	(*Rollout_Wave)(nil),                   // 173: fairlead.admin.v1.Rollout.Wave
+	(*Rollout_Member)(nil),                 // 174: fairlead.admin.v1.Rollout.Member
+	(*Diff_Resource)(nil),                  // 175: fairlead.admin.v1.Diff.Resource
+	(*Diff_Variant)(nil),                   // 176: fairlead.admin.v1.Diff.Variant
+	(*Diff_Change)(nil),                    // 177: fairlead.admin.v1.Diff.Change
+	nil,                                    // 178: fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	(*Rollback_Member)(nil),                // 179: fairlead.admin.v1.Rollback.Member
+	(*Rollback_Resource)(nil),              // 180: fairlead.admin.v1.Rollback.Resource
+	(*Group_Last)(nil),                     // 181: fairlead.admin.v1.Group.Last
+	(*Group_Wave)(nil),                     // 182: fairlead.admin.v1.Group.Wave
+	nil,                                    // 183: fairlead.admin.v1.Group.Last.AccountsEntry
+	(*timestamppb.Timestamp)(nil),          // 184: google.protobuf.Timestamp
 }
 var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
-	183, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	184, // 0: fairlead.admin.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	5,   // 1: fairlead.admin.v1.GetStatusResponse.sessions:type_name -> fairlead.admin.v1.Session
 	4,   // 2: fairlead.admin.v1.GetStatusResponse.bridges:type_name -> fairlead.admin.v1.Bridge
-	183, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
-	183, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
+	184, // 3: fairlead.admin.v1.Bridge.started:type_name -> google.protobuf.Timestamp
+	184, // 4: fairlead.admin.v1.Session.since:type_name -> google.protobuf.Timestamp
 	8,   // 5: fairlead.admin.v1.ListAgentsResponse.agents:type_name -> fairlead.admin.v1.Agent
-	183, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
+	184, // 6: fairlead.admin.v1.Agent.since:type_name -> google.protobuf.Timestamp
 	11,  // 7: fairlead.admin.v1.ListAccountsResponse.accounts:type_name -> fairlead.admin.v1.Account
-	183, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
-	183, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
+	184, // 8: fairlead.admin.v1.Account.last_seen:type_name -> google.protobuf.Timestamp
+	184, // 9: fairlead.admin.v1.Account.since:type_name -> google.protobuf.Timestamp
 	15,  // 10: fairlead.admin.v1.Account.findings:type_name -> fairlead.admin.v1.Finding
 	117, // 11: fairlead.admin.v1.Account.freeze:type_name -> fairlead.admin.v1.Freeze
 	160, // 12: fairlead.admin.v1.Account.labels:type_name -> fairlead.admin.v1.Account.LabelsEntry
-	183, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
+	184, // 13: fairlead.admin.v1.Account.connected_since:type_name -> google.protobuf.Timestamp
 	12,  // 14: fairlead.admin.v1.Account.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	11,  // 15: fairlead.admin.v1.GetAccountResponse.account:type_name -> fairlead.admin.v1.Account
 	15,  // 16: fairlead.admin.v1.GetAccountResponse.findings:type_name -> fairlead.admin.v1.Finding
-	183, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	184, // 17: fairlead.admin.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	15,  // 18: fairlead.admin.v1.DiagnoseResponse.findings:type_name -> fairlead.admin.v1.Finding
-	183, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
+	184, // 19: fairlead.admin.v1.DiagnoseResponse.now:type_name -> google.protobuf.Timestamp
 	18,  // 20: fairlead.admin.v1.DiagnoseResponse.database:type_name -> fairlead.admin.v1.DatabaseLocation
 	21,  // 21: fairlead.admin.v1.GetSupportResponse.files:type_name -> fairlead.admin.v1.SupportFile
 	34,  // 22: fairlead.admin.v1.AllowReplacementRequest.permissions:type_name -> fairlead.admin.v1.AccountPermissions
@@ -13666,31 +13702,31 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	12,  // 24: fairlead.admin.v1.ResyncAccountResponse.list_failures:type_name -> fairlead.admin.v1.ListFailure
 	34,  // 25: fairlead.admin.v1.CreateTokenRequest.declared_permissions:type_name -> fairlead.admin.v1.AccountPermissions
 	42,  // 26: fairlead.admin.v1.ListTokensResponse.tokens:type_name -> fairlead.admin.v1.Token
-	183, // 27: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
-	183, // 28: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	183, // 29: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
+	184, // 27: fairlead.admin.v1.Token.created:type_name -> google.protobuf.Timestamp
+	184, // 28: fairlead.admin.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	184, // 29: fairlead.admin.v1.Token.last_used:type_name -> google.protobuf.Timestamp
 	49,  // 30: fairlead.admin.v1.ListAuditResponse.entries:type_name -> fairlead.admin.v1.AuditEntry
-	183, // 31: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
+	184, // 31: fairlead.admin.v1.AuditEntry.at:type_name -> google.protobuf.Timestamp
 	54,  // 32: fairlead.admin.v1.ReplaceAuthorityResponse.progress:type_name -> fairlead.admin.v1.RotationProgress
 	161, // 33: fairlead.admin.v1.RotationProgress.clients:type_name -> fairlead.admin.v1.RotationProgress.Client
-	183, // 34: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
+	184, // 34: fairlead.admin.v1.RotationProgress.not_before:type_name -> google.protobuf.Timestamp
 	57,  // 35: fairlead.admin.v1.ListOperationsResponse.operations:type_name -> fairlead.admin.v1.Operation
-	183, // 36: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
-	183, // 37: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
-	183, // 38: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
-	183, // 39: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
-	183, // 40: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
+	184, // 36: fairlead.admin.v1.Operation.received:type_name -> google.protobuf.Timestamp
+	184, // 37: fairlead.admin.v1.Operation.sent:type_name -> google.protobuf.Timestamp
+	184, // 38: fairlead.admin.v1.Operation.started:type_name -> google.protobuf.Timestamp
+	184, // 39: fairlead.admin.v1.Operation.finished:type_name -> google.protobuf.Timestamp
+	184, // 40: fairlead.admin.v1.Operation.answered:type_name -> google.protobuf.Timestamp
 	60,  // 41: fairlead.admin.v1.ListOperationsModesResponse.modes:type_name -> fairlead.admin.v1.OperationsMode
-	183, // 42: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
+	184, // 42: fairlead.admin.v1.OperationsMode.since:type_name -> google.protobuf.Timestamp
 	162, // 43: fairlead.admin.v1.ListDynamicAccountsRequest.labels:type_name -> fairlead.admin.v1.ListDynamicAccountsRequest.LabelsEntry
 	68,  // 44: fairlead.admin.v1.ListDynamicAccountsResponse.accounts:type_name -> fairlead.admin.v1.DynamicAccount
 	67,  // 45: fairlead.admin.v1.ListDynamicAccountsResponse.found:type_name -> fairlead.admin.v1.FoundAccounts
-	183, // 46: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
+	184, // 46: fairlead.admin.v1.FoundAccounts.at:type_name -> google.protobuf.Timestamp
 	163, // 47: fairlead.admin.v1.FoundAccounts.refused:type_name -> fairlead.admin.v1.FoundAccounts.RefusedEntry
 	164, // 48: fairlead.admin.v1.FoundAccounts.refused_codes:type_name -> fairlead.admin.v1.FoundAccounts.RefusedCodesEntry
 	165, // 49: fairlead.admin.v1.DynamicAccount.labels:type_name -> fairlead.admin.v1.DynamicAccount.LabelsEntry
-	183, // 50: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
-	183, // 51: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
+	184, // 50: fairlead.admin.v1.DynamicAccount.created:type_name -> google.protobuf.Timestamp
+	184, // 51: fairlead.admin.v1.DynamicAccount.since:type_name -> google.protobuf.Timestamp
 	71,  // 52: fairlead.admin.v1.PutDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
 	68,  // 53: fairlead.admin.v1.DynamicResult.account:type_name -> fairlead.admin.v1.DynamicAccount
 	71,  // 54: fairlead.admin.v1.ChangeDynamicAccountsResponse.results:type_name -> fairlead.admin.v1.DynamicResult
@@ -13705,16 +13741,16 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	84,  // 63: fairlead.admin.v1.ApplyMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	84,  // 64: fairlead.admin.v1.RollbackMigrationResponse.results:type_name -> fairlead.admin.v1.MigrationResult
 	89,  // 65: fairlead.admin.v1.ListWavesResponse.waves:type_name -> fairlead.admin.v1.Wave
-	183, // 66: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
+	184, // 66: fairlead.admin.v1.Wave.created:type_name -> google.protobuf.Timestamp
 	90,  // 67: fairlead.admin.v1.Wave.accounts:type_name -> fairlead.admin.v1.WaveAccount
-	183, // 68: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
+	184, // 68: fairlead.admin.v1.WaveAccount.changed:type_name -> google.protobuf.Timestamp
 	93,  // 69: fairlead.admin.v1.GetActivityResponse.minutes:type_name -> fairlead.admin.v1.Minute
-	183, // 70: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
+	184, // 70: fairlead.admin.v1.Minute.begins:type_name -> google.protobuf.Timestamp
 	96,  // 71: fairlead.admin.v1.ListApplicationsResponse.applications:type_name -> fairlead.admin.v1.Application
 	99,  // 72: fairlead.admin.v1.GetApplicationResponse.objects:type_name -> fairlead.admin.v1.CachedObject
-	183, // 73: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
-	183, // 74: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
-	183, // 75: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
+	184, // 73: fairlead.admin.v1.CachedObject.created:type_name -> google.protobuf.Timestamp
+	184, // 74: fairlead.admin.v1.CachedObject.changed:type_name -> google.protobuf.Timestamp
+	184, // 75: fairlead.admin.v1.InventoryStatus.as_of:type_name -> google.protobuf.Timestamp
 	104, // 76: fairlead.admin.v1.ListApplicationHealthResponse.applications:type_name -> fairlead.admin.v1.ApplicationHealth
 	100, // 77: fairlead.admin.v1.ListApplicationHealthResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
 	101, // 78: fairlead.admin.v1.ApplicationHealth.accounts:type_name -> fairlead.admin.v1.HealthCounts
@@ -13732,167 +13768,168 @@ var file_fairlead_admin_v1_admin_proto_depIdxs = []int32{
 	114, // 90: fairlead.admin.v1.GetResourceResponse.conditions:type_name -> fairlead.admin.v1.ResourceCondition
 	99,  // 91: fairlead.admin.v1.GetResourceResponse.dependents:type_name -> fairlead.admin.v1.CachedObject
 	100, // 92: fairlead.admin.v1.GetResourceResponse.status:type_name -> fairlead.admin.v1.InventoryStatus
-	183, // 93: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
+	184, // 93: fairlead.admin.v1.ResourceCondition.changed:type_name -> google.protobuf.Timestamp
 	117, // 94: fairlead.admin.v1.ListFreezesResponse.freezes:type_name -> fairlead.admin.v1.Freeze
-	183, // 95: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
-	183, // 96: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
-	183, // 97: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
+	184, // 95: fairlead.admin.v1.Freeze.until:type_name -> google.protobuf.Timestamp
+	184, // 96: fairlead.admin.v1.Freeze.since:type_name -> google.protobuf.Timestamp
+	184, // 97: fairlead.admin.v1.FreezeAccountsRequest.until:type_name -> google.protobuf.Timestamp
 	159, // 98: fairlead.admin.v1.ListGroupsResponse.groups:type_name -> fairlead.admin.v1.Group
 	130, // 99: fairlead.admin.v1.ListGroupProblemsResponse.groups:type_name -> fairlead.admin.v1.GroupProblem
 	131, // 100: fairlead.admin.v1.ListGroupProblemsResponse.rollouts:type_name -> fairlead.admin.v1.RolloutProblem
-	183, // 101: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
+	184, // 101: fairlead.admin.v1.RolloutProblem.updated:type_name -> google.protobuf.Timestamp
 	168, // 102: fairlead.admin.v1.ListGroupValuesResponse.values:type_name -> fairlead.admin.v1.ListGroupValuesResponse.Value
 	134, // 103: fairlead.admin.v1.PreviewGroupRequest.change:type_name -> fairlead.admin.v1.SetGroupRequest
 	159, // 104: fairlead.admin.v1.PreviewGroupResponse.group:type_name -> fairlead.admin.v1.Group
-	183, // 105: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
-	170, // 106: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
+	184, // 105: fairlead.admin.v1.GetGroupDefinitionResponse.since:type_name -> google.protobuf.Timestamp
+	171, // 106: fairlead.admin.v1.SyncGroupResponse.accounts:type_name -> fairlead.admin.v1.SyncGroupResponse.Account
 	169, // 107: fairlead.admin.v1.SyncGroupResponse.outdated_causes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCausesEntry
-	146, // 108: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
-	183, // 109: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
-	183, // 110: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
-	172, // 111: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
-	173, // 112: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
-	147, // 113: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
-	156, // 114: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
-	174, // 115: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
-	175, // 116: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
-	147, // 117: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
-	147, // 118: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
-	177, // 119: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
-	146, // 120: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
-	178, // 121: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
-	181, // 122: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
-	183, // 123: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
-	180, // 124: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
-	0,   // 125: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
-	171, // 126: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
-	173, // 127: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
-	175, // 128: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
-	176, // 129: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
-	179, // 130: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
-	183, // 131: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
-	182, // 132: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
-	2,   // 133: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
-	9,   // 134: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
-	13,  // 135: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
-	6,   // 136: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
-	26,  // 137: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
-	28,  // 138: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
-	24,  // 139: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
-	30,  // 140: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
-	32,  // 141: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
-	35,  // 142: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
-	38,  // 143: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
-	40,  // 144: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
-	43,  // 145: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
-	45,  // 146: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
-	47,  // 147: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
-	50,  // 148: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
-	52,  // 149: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
-	55,  // 150: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
-	58,  // 151: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
-	65,  // 152: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
-	69,  // 153: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
-	72,  // 154: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
-	78,  // 155: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
-	82,  // 156: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
-	85,  // 157: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
-	87,  // 158: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
-	74,  // 159: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
-	61,  // 160: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
-	63,  // 161: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
-	16,  // 162: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
-	19,  // 163: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
-	22,  // 164: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
-	91,  // 165: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
-	94,  // 166: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
-	97,  // 167: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
-	102, // 168: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
-	105, // 169: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
-	108, // 170: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
-	111, // 171: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
-	115, // 172: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
-	118, // 173: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
-	120, // 174: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
-	122, // 175: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
-	124, // 176: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
-	126, // 177: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
-	128, // 178: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
-	132, // 179: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
-	157, // 180: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
-	134, // 181: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
-	135, // 182: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
-	137, // 183: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
-	140, // 184: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
-	142, // 185: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
-	148, // 186: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
-	150, // 187: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
-	144, // 188: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
-	152, // 189: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
-	154, // 190: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
-	3,   // 191: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
-	10,  // 192: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
-	14,  // 193: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
-	7,   // 194: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
-	27,  // 195: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
-	29,  // 196: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
-	25,  // 197: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
-	31,  // 198: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
-	33,  // 199: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
-	36,  // 200: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
-	39,  // 201: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
-	41,  // 202: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
-	44,  // 203: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
-	46,  // 204: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
-	48,  // 205: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
-	51,  // 206: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
-	53,  // 207: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
-	56,  // 208: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
-	59,  // 209: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
-	66,  // 210: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
-	70,  // 211: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
-	73,  // 212: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
-	79,  // 213: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
-	83,  // 214: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
-	86,  // 215: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
-	88,  // 216: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
-	75,  // 217: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
-	62,  // 218: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
-	64,  // 219: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
-	17,  // 220: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
-	20,  // 221: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
-	23,  // 222: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
-	92,  // 223: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
-	95,  // 224: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
-	98,  // 225: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
-	103, // 226: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
-	106, // 227: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
-	109, // 228: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
-	112, // 229: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
-	116, // 230: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
-	119, // 231: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
-	121, // 232: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
-	123, // 233: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
-	125, // 234: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
-	127, // 235: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
-	129, // 236: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
-	133, // 237: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
-	158, // 238: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
-	139, // 239: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
-	136, // 240: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
-	138, // 241: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
-	141, // 242: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
-	143, // 243: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
-	149, // 244: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
-	151, // 245: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
-	145, // 246: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
-	153, // 247: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
-	155, // 248: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
-	191, // [191:249] is the sub-list for method output_type
-	133, // [133:191] is the sub-list for method input_type
-	133, // [133:133] is the sub-list for extension type_name
-	133, // [133:133] is the sub-list for extension extendee
-	0,   // [0:133] is the sub-list for field type_name
+	170, // 108: fairlead.admin.v1.SyncGroupResponse.outdated_codes:type_name -> fairlead.admin.v1.SyncGroupResponse.OutdatedCodesEntry
+	146, // 109: fairlead.admin.v1.ListRolloutsResponse.rollouts:type_name -> fairlead.admin.v1.Rollout
+	184, // 110: fairlead.admin.v1.Rollout.started:type_name -> google.protobuf.Timestamp
+	184, // 111: fairlead.admin.v1.Rollout.updated:type_name -> google.protobuf.Timestamp
+	173, // 112: fairlead.admin.v1.Rollout.waves:type_name -> fairlead.admin.v1.Rollout.Wave
+	174, // 113: fairlead.admin.v1.Rollout.without_wave:type_name -> fairlead.admin.v1.Rollout.Member
+	147, // 114: fairlead.admin.v1.Rollout.diff:type_name -> fairlead.admin.v1.Diff
+	156, // 115: fairlead.admin.v1.Rollout.rollback:type_name -> fairlead.admin.v1.Rollback
+	175, // 116: fairlead.admin.v1.Diff.resources:type_name -> fairlead.admin.v1.Diff.Resource
+	176, // 117: fairlead.admin.v1.Diff.not_compared:type_name -> fairlead.admin.v1.Diff.Variant
+	147, // 118: fairlead.admin.v1.DiffManifestsResponse.diff:type_name -> fairlead.admin.v1.Diff
+	147, // 119: fairlead.admin.v1.GetGroupDriftResponse.diff:type_name -> fairlead.admin.v1.Diff
+	178, // 120: fairlead.admin.v1.AbortRolloutsResponse.effects:type_name -> fairlead.admin.v1.AbortRolloutsResponse.EffectsEntry
+	146, // 121: fairlead.admin.v1.RollBackRolloutResponse.rollout:type_name -> fairlead.admin.v1.Rollout
+	179, // 122: fairlead.admin.v1.Rollback.members:type_name -> fairlead.admin.v1.Rollback.Member
+	182, // 123: fairlead.admin.v1.Group.waves:type_name -> fairlead.admin.v1.Group.Wave
+	184, // 124: fairlead.admin.v1.Group.since:type_name -> google.protobuf.Timestamp
+	181, // 125: fairlead.admin.v1.Group.last:type_name -> fairlead.admin.v1.Group.Last
+	0,   // 126: fairlead.admin.v1.RotationProgress.Client.state:type_name -> fairlead.admin.v1.RotationProgress.State
+	172, // 127: fairlead.admin.v1.SyncGroupResponse.Account.lacked:type_name -> fairlead.admin.v1.SyncGroupResponse.Lacking
+	174, // 128: fairlead.admin.v1.Rollout.Wave.members:type_name -> fairlead.admin.v1.Rollout.Member
+	176, // 129: fairlead.admin.v1.Diff.Resource.variants:type_name -> fairlead.admin.v1.Diff.Variant
+	177, // 130: fairlead.admin.v1.Diff.Variant.changes:type_name -> fairlead.admin.v1.Diff.Change
+	180, // 131: fairlead.admin.v1.Rollback.Member.resources:type_name -> fairlead.admin.v1.Rollback.Resource
+	184, // 132: fairlead.admin.v1.Group.Last.began:type_name -> google.protobuf.Timestamp
+	183, // 133: fairlead.admin.v1.Group.Last.accounts:type_name -> fairlead.admin.v1.Group.Last.AccountsEntry
+	2,   // 134: fairlead.admin.v1.AdminService.GetStatus:input_type -> fairlead.admin.v1.GetStatusRequest
+	9,   // 135: fairlead.admin.v1.AdminService.ListAccounts:input_type -> fairlead.admin.v1.ListAccountsRequest
+	13,  // 136: fairlead.admin.v1.AdminService.GetAccount:input_type -> fairlead.admin.v1.GetAccountRequest
+	6,   // 137: fairlead.admin.v1.AdminService.ListAgents:input_type -> fairlead.admin.v1.ListAgentsRequest
+	26,  // 138: fairlead.admin.v1.AdminService.RemoveAccount:input_type -> fairlead.admin.v1.RemoveAccountRequest
+	28,  // 139: fairlead.admin.v1.AdminService.ReleaseAccount:input_type -> fairlead.admin.v1.ReleaseAccountRequest
+	24,  // 140: fairlead.admin.v1.AdminService.PauseAccount:input_type -> fairlead.admin.v1.PauseAccountRequest
+	30,  // 141: fairlead.admin.v1.AdminService.ResumeAccount:input_type -> fairlead.admin.v1.ResumeAccountRequest
+	32,  // 142: fairlead.admin.v1.AdminService.AllowReplacement:input_type -> fairlead.admin.v1.AllowReplacementRequest
+	35,  // 143: fairlead.admin.v1.AdminService.ResyncAccount:input_type -> fairlead.admin.v1.ResyncAccountRequest
+	38,  // 144: fairlead.admin.v1.AdminService.CreateToken:input_type -> fairlead.admin.v1.CreateTokenRequest
+	40,  // 145: fairlead.admin.v1.AdminService.ListTokens:input_type -> fairlead.admin.v1.ListTokensRequest
+	43,  // 146: fairlead.admin.v1.AdminService.RevokeToken:input_type -> fairlead.admin.v1.RevokeTokenRequest
+	45,  // 147: fairlead.admin.v1.AdminService.Execute:input_type -> fairlead.admin.v1.ExecuteRequest
+	47,  // 148: fairlead.admin.v1.AdminService.ListAudit:input_type -> fairlead.admin.v1.ListAuditRequest
+	50,  // 149: fairlead.admin.v1.AdminService.RotateKey:input_type -> fairlead.admin.v1.RotateKeyRequest
+	52,  // 150: fairlead.admin.v1.AdminService.ReplaceAuthority:input_type -> fairlead.admin.v1.ReplaceAuthorityRequest
+	55,  // 151: fairlead.admin.v1.AdminService.ListOperations:input_type -> fairlead.admin.v1.ListOperationsRequest
+	58,  // 152: fairlead.admin.v1.AdminService.ListOperationsModes:input_type -> fairlead.admin.v1.ListOperationsModesRequest
+	65,  // 153: fairlead.admin.v1.AdminService.ListDynamicAccounts:input_type -> fairlead.admin.v1.ListDynamicAccountsRequest
+	69,  // 154: fairlead.admin.v1.AdminService.PutDynamicAccounts:input_type -> fairlead.admin.v1.PutDynamicAccountsRequest
+	72,  // 155: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:input_type -> fairlead.admin.v1.ChangeDynamicAccountsRequest
+	78,  // 156: fairlead.admin.v1.AdminService.PlanMigration:input_type -> fairlead.admin.v1.PlanMigrationRequest
+	82,  // 157: fairlead.admin.v1.AdminService.ApplyMigration:input_type -> fairlead.admin.v1.ApplyMigrationRequest
+	85,  // 158: fairlead.admin.v1.AdminService.RollbackMigration:input_type -> fairlead.admin.v1.RollbackMigrationRequest
+	87,  // 159: fairlead.admin.v1.AdminService.ListWaves:input_type -> fairlead.admin.v1.ListWavesRequest
+	74,  // 160: fairlead.admin.v1.AdminService.DisconnectAgent:input_type -> fairlead.admin.v1.DisconnectAgentRequest
+	61,  // 161: fairlead.admin.v1.AdminService.SetOperationsMode:input_type -> fairlead.admin.v1.SetOperationsModeRequest
+	63,  // 162: fairlead.admin.v1.AdminService.IssuePluginCertificate:input_type -> fairlead.admin.v1.IssuePluginCertificateRequest
+	16,  // 163: fairlead.admin.v1.AdminService.Diagnose:input_type -> fairlead.admin.v1.DiagnoseRequest
+	19,  // 164: fairlead.admin.v1.AdminService.GetSupport:input_type -> fairlead.admin.v1.GetSupportRequest
+	22,  // 165: fairlead.admin.v1.AdminService.SetLogLevel:input_type -> fairlead.admin.v1.SetLogLevelRequest
+	91,  // 166: fairlead.admin.v1.AdminService.GetActivity:input_type -> fairlead.admin.v1.GetActivityRequest
+	94,  // 167: fairlead.admin.v1.AdminService.ListApplications:input_type -> fairlead.admin.v1.ListApplicationsRequest
+	97,  // 168: fairlead.admin.v1.AdminService.GetApplication:input_type -> fairlead.admin.v1.GetApplicationRequest
+	102, // 169: fairlead.admin.v1.AdminService.ListApplicationHealth:input_type -> fairlead.admin.v1.ListApplicationHealthRequest
+	105, // 170: fairlead.admin.v1.AdminService.GetApplicationVersions:input_type -> fairlead.admin.v1.GetApplicationVersionsRequest
+	108, // 171: fairlead.admin.v1.AdminService.SearchResources:input_type -> fairlead.admin.v1.SearchResourcesRequest
+	111, // 172: fairlead.admin.v1.AdminService.GetResource:input_type -> fairlead.admin.v1.GetResourceRequest
+	115, // 173: fairlead.admin.v1.AdminService.ListFreezes:input_type -> fairlead.admin.v1.ListFreezesRequest
+	118, // 174: fairlead.admin.v1.AdminService.FreezeAccounts:input_type -> fairlead.admin.v1.FreezeAccountsRequest
+	120, // 175: fairlead.admin.v1.AdminService.UnfreezeAccounts:input_type -> fairlead.admin.v1.UnfreezeAccountsRequest
+	122, // 176: fairlead.admin.v1.AdminService.ListReceipts:input_type -> fairlead.admin.v1.ListReceiptsRequest
+	124, // 177: fairlead.admin.v1.AdminService.GetReceiptKey:input_type -> fairlead.admin.v1.GetReceiptKeyRequest
+	126, // 178: fairlead.admin.v1.AdminService.ListGroups:input_type -> fairlead.admin.v1.ListGroupsRequest
+	128, // 179: fairlead.admin.v1.AdminService.ListGroupProblems:input_type -> fairlead.admin.v1.ListGroupProblemsRequest
+	132, // 180: fairlead.admin.v1.AdminService.ListGroupValues:input_type -> fairlead.admin.v1.ListGroupValuesRequest
+	157, // 181: fairlead.admin.v1.AdminService.ReleaseGroups:input_type -> fairlead.admin.v1.ReleaseGroupsRequest
+	134, // 182: fairlead.admin.v1.AdminService.SetGroup:input_type -> fairlead.admin.v1.SetGroupRequest
+	135, // 183: fairlead.admin.v1.AdminService.PreviewGroup:input_type -> fairlead.admin.v1.PreviewGroupRequest
+	137, // 184: fairlead.admin.v1.AdminService.GetGroupDefinition:input_type -> fairlead.admin.v1.GetGroupDefinitionRequest
+	140, // 185: fairlead.admin.v1.AdminService.DeleteGroup:input_type -> fairlead.admin.v1.DeleteGroupRequest
+	142, // 186: fairlead.admin.v1.AdminService.SyncGroup:input_type -> fairlead.admin.v1.SyncGroupRequest
+	148, // 187: fairlead.admin.v1.AdminService.DiffManifests:input_type -> fairlead.admin.v1.DiffManifestsRequest
+	150, // 188: fairlead.admin.v1.AdminService.GetGroupDrift:input_type -> fairlead.admin.v1.GetGroupDriftRequest
+	144, // 189: fairlead.admin.v1.AdminService.ListRollouts:input_type -> fairlead.admin.v1.ListRolloutsRequest
+	152, // 190: fairlead.admin.v1.AdminService.AbortRollouts:input_type -> fairlead.admin.v1.AbortRolloutsRequest
+	154, // 191: fairlead.admin.v1.AdminService.RollBackRollout:input_type -> fairlead.admin.v1.RollBackRolloutRequest
+	3,   // 192: fairlead.admin.v1.AdminService.GetStatus:output_type -> fairlead.admin.v1.GetStatusResponse
+	10,  // 193: fairlead.admin.v1.AdminService.ListAccounts:output_type -> fairlead.admin.v1.ListAccountsResponse
+	14,  // 194: fairlead.admin.v1.AdminService.GetAccount:output_type -> fairlead.admin.v1.GetAccountResponse
+	7,   // 195: fairlead.admin.v1.AdminService.ListAgents:output_type -> fairlead.admin.v1.ListAgentsResponse
+	27,  // 196: fairlead.admin.v1.AdminService.RemoveAccount:output_type -> fairlead.admin.v1.RemoveAccountResponse
+	29,  // 197: fairlead.admin.v1.AdminService.ReleaseAccount:output_type -> fairlead.admin.v1.ReleaseAccountResponse
+	25,  // 198: fairlead.admin.v1.AdminService.PauseAccount:output_type -> fairlead.admin.v1.PauseAccountResponse
+	31,  // 199: fairlead.admin.v1.AdminService.ResumeAccount:output_type -> fairlead.admin.v1.ResumeAccountResponse
+	33,  // 200: fairlead.admin.v1.AdminService.AllowReplacement:output_type -> fairlead.admin.v1.AllowReplacementResponse
+	36,  // 201: fairlead.admin.v1.AdminService.ResyncAccount:output_type -> fairlead.admin.v1.ResyncAccountResponse
+	39,  // 202: fairlead.admin.v1.AdminService.CreateToken:output_type -> fairlead.admin.v1.CreateTokenResponse
+	41,  // 203: fairlead.admin.v1.AdminService.ListTokens:output_type -> fairlead.admin.v1.ListTokensResponse
+	44,  // 204: fairlead.admin.v1.AdminService.RevokeToken:output_type -> fairlead.admin.v1.RevokeTokenResponse
+	46,  // 205: fairlead.admin.v1.AdminService.Execute:output_type -> fairlead.admin.v1.ExecuteResponse
+	48,  // 206: fairlead.admin.v1.AdminService.ListAudit:output_type -> fairlead.admin.v1.ListAuditResponse
+	51,  // 207: fairlead.admin.v1.AdminService.RotateKey:output_type -> fairlead.admin.v1.RotateKeyResponse
+	53,  // 208: fairlead.admin.v1.AdminService.ReplaceAuthority:output_type -> fairlead.admin.v1.ReplaceAuthorityResponse
+	56,  // 209: fairlead.admin.v1.AdminService.ListOperations:output_type -> fairlead.admin.v1.ListOperationsResponse
+	59,  // 210: fairlead.admin.v1.AdminService.ListOperationsModes:output_type -> fairlead.admin.v1.ListOperationsModesResponse
+	66,  // 211: fairlead.admin.v1.AdminService.ListDynamicAccounts:output_type -> fairlead.admin.v1.ListDynamicAccountsResponse
+	70,  // 212: fairlead.admin.v1.AdminService.PutDynamicAccounts:output_type -> fairlead.admin.v1.PutDynamicAccountsResponse
+	73,  // 213: fairlead.admin.v1.AdminService.ChangeDynamicAccounts:output_type -> fairlead.admin.v1.ChangeDynamicAccountsResponse
+	79,  // 214: fairlead.admin.v1.AdminService.PlanMigration:output_type -> fairlead.admin.v1.PlanMigrationResponse
+	83,  // 215: fairlead.admin.v1.AdminService.ApplyMigration:output_type -> fairlead.admin.v1.ApplyMigrationResponse
+	86,  // 216: fairlead.admin.v1.AdminService.RollbackMigration:output_type -> fairlead.admin.v1.RollbackMigrationResponse
+	88,  // 217: fairlead.admin.v1.AdminService.ListWaves:output_type -> fairlead.admin.v1.ListWavesResponse
+	75,  // 218: fairlead.admin.v1.AdminService.DisconnectAgent:output_type -> fairlead.admin.v1.DisconnectAgentResponse
+	62,  // 219: fairlead.admin.v1.AdminService.SetOperationsMode:output_type -> fairlead.admin.v1.SetOperationsModeResponse
+	64,  // 220: fairlead.admin.v1.AdminService.IssuePluginCertificate:output_type -> fairlead.admin.v1.IssuePluginCertificateResponse
+	17,  // 221: fairlead.admin.v1.AdminService.Diagnose:output_type -> fairlead.admin.v1.DiagnoseResponse
+	20,  // 222: fairlead.admin.v1.AdminService.GetSupport:output_type -> fairlead.admin.v1.GetSupportResponse
+	23,  // 223: fairlead.admin.v1.AdminService.SetLogLevel:output_type -> fairlead.admin.v1.SetLogLevelResponse
+	92,  // 224: fairlead.admin.v1.AdminService.GetActivity:output_type -> fairlead.admin.v1.GetActivityResponse
+	95,  // 225: fairlead.admin.v1.AdminService.ListApplications:output_type -> fairlead.admin.v1.ListApplicationsResponse
+	98,  // 226: fairlead.admin.v1.AdminService.GetApplication:output_type -> fairlead.admin.v1.GetApplicationResponse
+	103, // 227: fairlead.admin.v1.AdminService.ListApplicationHealth:output_type -> fairlead.admin.v1.ListApplicationHealthResponse
+	106, // 228: fairlead.admin.v1.AdminService.GetApplicationVersions:output_type -> fairlead.admin.v1.GetApplicationVersionsResponse
+	109, // 229: fairlead.admin.v1.AdminService.SearchResources:output_type -> fairlead.admin.v1.SearchResourcesResponse
+	112, // 230: fairlead.admin.v1.AdminService.GetResource:output_type -> fairlead.admin.v1.GetResourceResponse
+	116, // 231: fairlead.admin.v1.AdminService.ListFreezes:output_type -> fairlead.admin.v1.ListFreezesResponse
+	119, // 232: fairlead.admin.v1.AdminService.FreezeAccounts:output_type -> fairlead.admin.v1.FreezeAccountsResponse
+	121, // 233: fairlead.admin.v1.AdminService.UnfreezeAccounts:output_type -> fairlead.admin.v1.UnfreezeAccountsResponse
+	123, // 234: fairlead.admin.v1.AdminService.ListReceipts:output_type -> fairlead.admin.v1.ListReceiptsResponse
+	125, // 235: fairlead.admin.v1.AdminService.GetReceiptKey:output_type -> fairlead.admin.v1.GetReceiptKeyResponse
+	127, // 236: fairlead.admin.v1.AdminService.ListGroups:output_type -> fairlead.admin.v1.ListGroupsResponse
+	129, // 237: fairlead.admin.v1.AdminService.ListGroupProblems:output_type -> fairlead.admin.v1.ListGroupProblemsResponse
+	133, // 238: fairlead.admin.v1.AdminService.ListGroupValues:output_type -> fairlead.admin.v1.ListGroupValuesResponse
+	158, // 239: fairlead.admin.v1.AdminService.ReleaseGroups:output_type -> fairlead.admin.v1.ReleaseGroupsResponse
+	139, // 240: fairlead.admin.v1.AdminService.SetGroup:output_type -> fairlead.admin.v1.SetGroupResponse
+	136, // 241: fairlead.admin.v1.AdminService.PreviewGroup:output_type -> fairlead.admin.v1.PreviewGroupResponse
+	138, // 242: fairlead.admin.v1.AdminService.GetGroupDefinition:output_type -> fairlead.admin.v1.GetGroupDefinitionResponse
+	141, // 243: fairlead.admin.v1.AdminService.DeleteGroup:output_type -> fairlead.admin.v1.DeleteGroupResponse
+	143, // 244: fairlead.admin.v1.AdminService.SyncGroup:output_type -> fairlead.admin.v1.SyncGroupResponse
+	149, // 245: fairlead.admin.v1.AdminService.DiffManifests:output_type -> fairlead.admin.v1.DiffManifestsResponse
+	151, // 246: fairlead.admin.v1.AdminService.GetGroupDrift:output_type -> fairlead.admin.v1.GetGroupDriftResponse
+	145, // 247: fairlead.admin.v1.AdminService.ListRollouts:output_type -> fairlead.admin.v1.ListRolloutsResponse
+	153, // 248: fairlead.admin.v1.AdminService.AbortRollouts:output_type -> fairlead.admin.v1.AbortRolloutsResponse
+	155, // 249: fairlead.admin.v1.AdminService.RollBackRollout:output_type -> fairlead.admin.v1.RollBackRolloutResponse
+	192, // [192:250] is the sub-list for method output_type
+	134, // [134:192] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_fairlead_admin_v1_admin_proto_init() }
@@ -13911,7 +13948,7 @@ func file_fairlead_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fairlead_admin_v1_admin_proto_rawDesc), len(file_fairlead_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   182,
+			NumMessages:   183,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
