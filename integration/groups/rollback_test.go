@@ -27,7 +27,9 @@ func TestRollback_OnRealAPIServer(t *testing.T) {
 	for name, test := range map[string]func(rollbackFixture){
 		"automatic": testAutomaticRollback, "commands": testRollbackOfCommands, "server-side": testServerSideRollback,
 		"stateful": testStatefulSetRollback, "newer": testRollbackKeepsNewerChanges,
-		"versions": testRollbackOfOtherVersion,
+		"versions": testRollbackOfOtherVersion, "restart": testRollbackAfterRestart, "operator": testRollbackOfOperator,
+		"autoscaler": testRollbackOfAutoscaler, "new-version": testRollbackAfterNewCRDVersion,
+		"ports": testDriftOfPorts, "broken-webhook": testRollbackOfBrokenWebhook,
 	} {
 		t.Run(name, func(t *testing.T) {
 			x.expect(t, `{"accounts":["demo*"],"autoRollback":true,"settle":"2m","waves":[{"size":1,"soak":"0s"}]}`,

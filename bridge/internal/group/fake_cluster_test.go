@@ -265,7 +265,8 @@ func (c *fakeCluster) modify(op *linkv1.Operation) *linkv1.Outcome {
 	case op.GetScale() != nil:
 		o = o.WithReplicas(int64(op.GetScale().GetReplicas()))
 	case op.GetRolloutRestart() != nil:
-		o.NestedObject("spec", "template")["restartedAt"] = fmt.Sprint(c.version)
+		o.NestedObject("spec", "template")["metadata"] = map[string]any{
+			"annotations": map[string]any{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(c.version)}}
 	case op.GetRolloutUndo() != nil && c.previous[key] == nil:
 		return member.FailedOutcome("no rollout history found")
 	case op.GetRolloutUndo() != nil:

@@ -22,7 +22,7 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	ctx = withCaller(ctx)
 	status, err := g.Groups.Restorer.RollBack(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
 		restore.RollbackOptions{RolloutID: m.GetId(), DryRun: m.GetDryRun(), AllowPartial: m.GetAllowPartial(),
-			NoWait: m.GetNoWait()})
+			NoWait: m.GetNoWait(), CanManage: admin.CallerFromContext(ctx).CanManage})
 	if err != nil {
 		return nil, rolloutError(err)
 	}

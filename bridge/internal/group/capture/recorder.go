@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -179,7 +180,7 @@ func mayHaveStep(live plan.Object, step plan.Step, t journal.TrackedObject) bool
 	case t.FingerprintBefore != nil:
 		return *t.FingerprintBefore != live.Fingerprint()
 	case step.Manifest != nil:
-		return live != nil && (live.LastApplied() == nil || live.HasContent(step.Manifest))
+		return live != nil && (live.LastApplied() == nil || diff.HasContent(live, step.Manifest))
 	case step.Op.GetDelete() != nil:
 		return live == nil
 	}
@@ -198,7 +199,8 @@ func (r *Recorder) readStepObjects(ctx context.Context, step plan.Step) (refs []
 		return refs, result
 	}
 	if _, found := r.Before[step.Ref.Key()]; !found {
-		live, result := r.Client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), r.Member, step.Ref)
+		live, result := r.Client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
+			time.Now().Add(member.ReconnectTimeout), r.Member, step.Ref)
 		if !result.OK() {
 			return nil, result
 		}
@@ -225,9 +227,9 @@ func (r *Recorder) RecordSuccess(ctx context.Context, step plan.Step, result mem
 	case r.IsResumed && step.Manifest == nil:
 		return // The step may have run long ago, so a read would not show what it left.
 	}
-	// Read the object if the step did not print it, or printed it in another API version than a read returns.
+	// Read the object if the step did not print it, or printed it in another API version than its previous state has.
 	if after.Object == nil || before.Object != nil && before.Object["apiVersion"] != after.Object["apiVersion"] {
-		live, result := r.Client.GetObject(ctx, r.Member, member.NewGet(step.Ref))
+		live, result := r.Client.InVersionOf(before.Object).GetObject(ctx, r.Member, member.NewGet(step.Ref))
 		after = ObjectRead{Object: live, Content: result.Output}
 	}
 	switch version := rollback.ResourceVersion(after.Object); {

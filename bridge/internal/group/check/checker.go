@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -248,7 +249,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		t.Ref = step.Ref
 	}
 	get := member.NewGet(t.Ref)
-	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsNativeKind()
+	get.Diagnose, get.ManagedFields = t.Ref.IsWorkload(), !t.Ref.IsWorkload()
 	if afterVersion != "" && wait > 0 {
 		// Round up, so that the agent does not respond just before a fail-after limit expires.
 		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32((wait + time.Millisecond - 1).Milliseconds())
@@ -280,7 +281,7 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		return finalResult(rollout.Failure, "%s was deleted before its result was known", t.Ref)
 	case live == nil:
 		return finalResult(rollout.Conflict, "%s was deleted", t.Ref)
-	case !t.FingerprintAfter.Matches(current):
+	case !t.FingerprintAfter.Matches(current) && !c.isRoutine(key) && !diff.IsOnlyFilledIn(step.Manifest, live):
 		return finalResult(rollout.Conflict, "%s no longer has this change", t.Ref)
 	case current.Replicas < t.FingerprintAfter.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
 		// Treat a scale-down as a conflict, because a broken workload looks healthy once its pods are gone.
@@ -325,6 +326,11 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 		o.healthyAt = time.Now().Add(status.TimeUntilHealthy)
 	}
 	return o
+}
+
+// isRoutine reports whether the plan only scales or restarts an object, so that its version may change meanwhile.
+func (c *Checker) isRoutine(key string) bool {
+	return !slices.ContainsFunc(c.Plan.Steps, func(s plan.Step) bool { return s.Ref.Key() == key && !s.IsRoutine() })
 }
 
 // HealthProblem returns the problem of an object that is not healthy. If mayQuoteSecret is true, the reason appears

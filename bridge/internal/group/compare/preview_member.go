@@ -68,7 +68,9 @@ func (c *memberComparison) previewStep(p *plan.Plan, i int, reused, deployedName
 	var live plan.Object
 	if ref.Name != "" {
 		var result member.Result
-		if live, result = c.client.GetObject(c.ctx, c.member, member.NewGet(ref)); !result.OK() {
+		get := member.NewGet(ref)
+		get.ManagedFields = true
+		if live, result = c.client.InVersionOf(step.Manifest).GetObject(c.ctx, c.member, get); !result.OK() {
 			return c.recordFailure(result, step.MayTouchSecret), ""
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/capture"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -108,20 +109,20 @@ func (ap applier) checkForConcurrentChanges(ctx context.Context, a rollout.Apply
 		if !tracked || t.FingerprintBefore == nil || step.Op.GetDelete() != nil {
 			continue
 		}
-		live, res := ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout),
-			a.Member, t.Ref)
+		live, res := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx,
+			time.Now().Add(member.ReconnectTimeout), a.Member, t.Ref)
 		if !res.OK() {
 			ap.recordDisconnected(res)
 			return ap.stepFailure(a.Member, step, res.ToProblem(nil, step.MayTouchSecret))
 		}
 		reads[step.Ref.Key()] = capture.ObjectRead{Object: live, Content: res.Output}
 		current := res.Decoder.Fingerprint(live)
-		unchanged := t.FingerprintBefore.ContentHash == current.ContentHash || t.ExpectedFingerprint != nil &&
-			t.ExpectedFingerprint.ContentHash == current.ContentHash
+		unchanged := step.IsRoutine() || t.FingerprintBefore.HasSameVersion(current) ||
+			t.ExpectedFingerprint != nil && t.ExpectedFingerprint.HasSameVersion(current)
 		if t.ExpectedFingerprint == nil && step.Manifest != nil && live != nil {
 			// The dry run returned no expected object, so compare with the manifest. Another rollout may have applied
 			// the same manifest since the dry run.
-			unchanged = unchanged || live.HasContent(step.Manifest)
+			unchanged = unchanged || diff.HasContent(live, step.Manifest)
 		}
 		// In a resumed rollout, the difference may be a change that the previous owner made.
 		maybeOwnChange := a.Resumed && (t.ExpectedFingerprint == nil || step.IsRecreate)

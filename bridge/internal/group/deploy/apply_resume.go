@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
@@ -65,12 +66,14 @@ func (ap applier) resumeStep(ctx context.Context, account string, i int, detail 
 	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := ap.client.GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout), account, step.Ref)
+	live, a := ap.client.InVersionOf(step.Manifest).GetObjectWithRetry(ctx, time.Now().Add(member.ReconnectTimeout),
+		account, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].FingerprintBefore, live.Fingerprint()
 	switch {
 	case !a.OK():
 		return a
-	case step.Manifest != nil && live != nil && (step.Op.GetCreate() != nil || ran) && live.HasContent(step.Manifest):
+	case step.Manifest != nil && live != nil && (step.Op.GetCreate() != nil || ran) &&
+		diff.HasContent(live, step.Manifest):
 		return a // The step has already taken effect, so return the live object as its output.
 	case step.Manifest != nil && step.Ref.IsJobOrPod() && live == nil && ran:
 		// Do not create the Job or Pod again, because it may have completed and been deleted.

@@ -50,6 +50,7 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
 		switch {
 		case !conflicts:
+		case row.Verb == store.RollbackVerb && journal.IsRoutineVerb(s.verb): // They write different fields.
 		case s.isSync && row.State != journal.StateInterrupted:
 			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
 		case newer && row.Verb != journal.SyncVerb &&

@@ -105,7 +105,8 @@ func needsBaseline(step plan.Step) bool {
 func (pf *preflight) recordBaseline(ctx context.Context, account string, step plan.Step,
 	detail *journal.MemberDetail, changes *memberDiff) (_ rollout.Result, ok bool) {
 	// Keep the read out of the history, which has the dry run of the same object.
-	live, a := pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
+	live, a := pf.client.WithRepeatedReads().InVersionOf(step.Manifest).GetObjectWithRetry(ctx, pf.agentDeadline,
+		account, step.Ref)
 	if !a.OK() {
 		return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret))), false
 	}
@@ -163,7 +164,7 @@ func (pf *preflight) inheritFromPreviousAttempt(account string, step plan.Step,
 
 // hasVersionCollision reports whether a step would overwrite an existing version with different content.
 func hasVersionCollision(step plan.Step, live plan.Object) bool {
-	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
+	return live != nil && step.Manifest.IsVersioned() && !diff.HasContent(live, step.Manifest)
 }
 
 func versionCollisionProblem(step plan.Step) rollout.Problem {

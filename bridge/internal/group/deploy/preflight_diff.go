@@ -128,7 +128,7 @@ func (m *memberDiff) readLive(ctx context.Context, o *objectDiff, expected plan.
 	if o.wasRead || expected != nil && expected.NestedObject("metadata").StringField("resourceVersion") == "" {
 		return true
 	}
-	live, a := m.client.GetObject(ctx, m.member, member.NewGet(o.ref))
+	live, a := m.client.InVersionOf(expected).GetObject(ctx, m.member, member.NewGet(o.ref))
 	if o.live, o.wasRead = live, a.OK(); !o.wasRead {
 		o.result = diff.Result{Action: diff.Unknown, ReasonCode: a.ReasonCode(), Note: "cannot read the live resource"}
 		if a.FailedWith("Forbidden") {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
@@ -56,7 +57,7 @@ type Object struct {
 // manifest with some member's values, or nil.
 func (o *Object) WasAppliedTo(live, manifest plan.Object) bool {
 	return live != nil && manifest != nil &&
-		(live.WasAppliedFrom(manifest) || plan.UsesSourceCapacity(o.Step) && live.HasContent(manifest))
+		(live.WasAppliedFrom(manifest) || plan.UsesSourceCapacity(o.Step) && diff.HasContent(live, manifest))
 }
 
 // WithEarlierValues returns the operation that a live object was applied from, if that was the object's template with

@@ -39,16 +39,23 @@ func (c Comparison) IsEmpty() bool { return len(c.fields) == 0 }
 // the metadata that Kubernetes maintains.
 func Compare(before, after plan.Object) Comparison {
 	w := walker{}
-	w.compareMaps(nil, before, after)
-	return Comparison{before: before, after: after, fields: w.fields}
+	return Comparison{before: before, after: after, fields: w.walk(before, after)}
 }
 
 // CompareWithManifest compares a live object with the fields that a manifest sets. It is an estimate for cases without
 // a dry run: it cannot see removed fields, defaults or the effects of admission webhooks.
 func CompareWithManifest(live, manifest plan.Object) Comparison {
 	w := walker{partial: true, zeroEqualsMissing: true}
-	w.compareMaps(nil, live, withEncodedStringData(manifest))
-	return Comparison{before: live, after: manifest, fields: w.fields}
+	return Comparison{before: live, after: manifest, fields: w.walk(live, withEncodedStringData(manifest))}
+}
+
+// HasContent reports whether a live object was deployed from a manifest, apart from metadata and replicas. Without
+// kubectl's annotation, it reports whether the object has every field of the manifest.
+func HasContent(live, manifest plan.Object) bool {
+	if applied := live.LastApplied(); applied != nil {
+		return Compare(applied.ComparableContent(), manifest.ComparableContent()).IsEmpty()
+	}
+	return CompareWithManifest(live, manifest.ComparableContent()).IsEmpty()
 }
 
 // walker finds the differences between two decoded JSON values.
@@ -61,7 +68,17 @@ type walker struct {
 	// wholeSelectors is true if a selector that the manifest sets must match as a whole, because an added label changes
 	// what it selects.
 	wholeSelectors bool
+	managed        managedFields
 	fields         []field
+}
+
+// walk returns the differences between two objects. The managed fields of the first provide the keys of lists.
+func (w *walker) walk(before, after plan.Object) []field {
+	w.managed = parseManagedFields(before)
+	w.compareMaps(nil, before, after)
+	return slices.DeleteFunc(w.fields, func(f field) bool {
+		return f.path.hasPrefix("rules") && HasAggregatedRules(after)
+	})
 }
 
 func (w *walker) add(p path, before, after any) {
@@ -69,6 +86,9 @@ func (w *walker) add(p path, before, after any) {
 }
 
 func (w *walker) compare(p path, before, after any) {
+	if isCAPlaceholder(p, after) {
+		return
+	}
 	if omitted, isOmitted := after.(omittedZero); isOmitted {
 		if !isZero(before) {
 			w.add(p, before, omitted.value)
@@ -115,7 +135,7 @@ func (w *walker) compareMaps(p path, before, after map[string]any) {
 }
 
 func (w *walker) compareLists(p path, before, after []any) {
-	if key := mergeKey(p.fieldFromEnd(0), before, after); key != "" {
+	if key := w.managed.listKey(p, before, after); key != "" {
 		w.compareByKey(p, key, before, after)
 		return
 	}
@@ -145,13 +165,14 @@ func (w *walker) compareScalarLists(p path, before, after []any) {
 	if slices.EqualFunc(before, after, func(a, b any) bool { return equalValues(p, a, b) }) {
 		return
 	}
-	orNil := func(list []any) any {
-		if len(list) == 0 {
-			return nil
-		}
-		return list
-	}
 	w.add(p, orNil(before), orNil(after))
+}
+
+func orNil(list []any) any {
+	if len(list) == 0 {
+		return nil
+	}
+	return list
 }
 
 func (w *walker) compareByKey(p path, key string, before, after []any) {
@@ -170,71 +191,13 @@ func (w *walker) compareByKey(p path, key string, before, after []any) {
 		w.compare(itemPath, before[i], item)
 	}
 	for _, i := range slices.Sorted(maps.Values(unmatched)) {
-		if !w.partial || !isMergedList(p.fieldFromEnd(0)) {
+		if !w.partial || !w.managed.isMerged(p) {
 			w.add(append(p, segment{name: keyOf(before[i], key), isItem: true, mergeKey: key}), before[i], nil)
 		}
 	}
 	if reordered {
 		w.fields = append(w.fields, field{path: slices.Clone(p), reordered: true})
 	}
-}
-
-// mergeKey returns the field that identifies the items of the named list, or "" if there is none. The candidates are
-// the merge keys of the built-in kinds. Custom resources usually follow the same conventions.
-func mergeKey(list string, a, b []any) string {
-	candidates := []string{"name"}
-	switch list {
-	case "ports":
-		candidates = []string{"containerPort", "port", "name"}
-	case "volumeMounts":
-		candidates = []string{"mountPath"}
-	case "volumeDevices":
-		candidates = []string{"devicePath"}
-	case "hostAliases":
-		candidates = []string{"ip"}
-	case "topologySpreadConstraints":
-		candidates = []string{"topologyKey"}
-	}
-	for _, key := range candidates {
-		if len(indexByKey(a, key)) == len(a) && len(indexByKey(b, key)) == len(b) {
-			return key
-		}
-	}
-	return ""
-}
-
-// isMergedList reports whether an apply keeps the items that others have added to the named list. An apply replaces any
-// other list, so a manifest sets such a list as a whole.
-func isMergedList(list string) bool {
-	switch list {
-	case "containers", "initContainers", "ephemeralContainers", "volumes", "env", "imagePullSecrets", "secrets",
-		"webhooks", "schedulingGates", "resourceClaims", "matchConditions", "ports", "volumeMounts", "volumeDevices",
-		"hostAliases", "topologySpreadConstraints", "ownerReferences":
-		return true
-	}
-	return false
-}
-
-// indexByKey maps the merge key of each item to the item's index. It omits the items without the key.
-func indexByKey(list []any, key string) map[string]int {
-	indexes := make(map[string]int, len(list))
-	for i, item := range list {
-		if name := keyOf(item, key); name != "" {
-			indexes[name] = i
-		}
-	}
-	return indexes
-}
-
-func keyOf(item any, key string) string {
-	fields, _ := item.(map[string]any)
-	switch value := fields[key].(type) {
-	case string:
-		return value
-	case json.Number:
-		return strings.TrimSuffix(value.String(), ".0")
-	}
-	return ""
 }
 
 // isIgnored reports whether a field identifies the object or is maintained by Kubernetes, kubectl or the bridge.
@@ -246,8 +209,7 @@ func isIgnored(p path) bool {
 		return name != "labels" && name != "annotations" && name != "finalizers" && name != "ownerReferences"
 	case len(p) == 3 && p.hasPrefix("metadata", "annotations"):
 		return name == plan.LastAppliedAnnotation || name == "kubernetes.io/change-cause" ||
-			name == "deprecated.daemonset.template.generation" || strings.HasPrefix(name, "deployment.kubernetes.io/") ||
-			name == substitution.PositionsAnnotation
+			plan.IsStatusAnnotation(name) || name == substitution.PositionsAnnotation
 	}
 	return false
 }

@@ -40,7 +40,9 @@ func TestCompare_DescribesChangesForEachAudience(t *testing.T) {
 			"env reordered", "env reordered"},
 		"arguments": {deployment("args: [%s]"), "-v", "-v, --token=x", `args ["-v"] → ["-v","--token=x"]`, "args changed"},
 		"same port for two protocols": {deployment("ports: [{containerPort: 53}, {containerPort: 53, protocol: %s}]"),
-			"UDP", "SCTP", "ports[1].protocol UDP → SCTP", "ports[1].protocol UDP → SCTP"},
+			"UDP", "SCTP", `ports[53/SCTP] (none) → {"containerPort":53,"protocol":"SCTP"}; ` +
+				`ports[53/UDP] {"containerPort":53,"protocol":"UDP"} → (none)`,
+			"ports[53/SCTP] added; ports[53/UDP] removed"},
 		"equal quantities": {deployment("resources: {limits: %s}"), "{cpu: 500m, memory: 1Gi}",
 			"{cpu: 0.5, memory: 1024Mi}", "", ""},
 		"huge exponent": {deployment("resources: {limits: {cpu: %s}}"), `"1"`, `"1e999999999"`,

@@ -7,7 +7,9 @@
 //
 // Four files prepare a comparison: predict.go computes the result of a patch or a scale, clouddriver.go and versions.go
 // change a manifest as a pipeline would, and drift.go limits a comparison to the fields that a manifest sets.
-// edits.go names the edited fields that make a rollback skip an object.
+//
+// Diffs, drift checks, syncs and rollbacks share this one comparison. edits.go defines the drift that conflicts with a
+// rollback, and revert.go undoes a change. All match the items of lists by the same keys (list_key.go).
 //
 // Invariants:
 //   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from

@@ -14,8 +14,7 @@ import (
 // drifted, and no dry run is needed.
 func MayHaveDrifted(manifest, live plan.Object) bool {
 	w := walker{partial: true, wholeSelectors: true}
-	w.compareMaps(nil, live, withEncodedStringData(manifest))
-	return len(w.fields) > 0
+	return len(w.walk(live, withEncodedStringData(manifest))) > 0
 }
 
 // Drift returns the fields of a manifest that have other values in a live object.
@@ -24,18 +23,17 @@ func MayHaveDrifted(manifest, live plan.Object) bool {
 // defaults and mutating webhooks turn them into. If the live object has managedFields, the result names the managers.
 func Drift(manifest, dryRun, live plan.Object) Comparison {
 	w := walker{partial: true, wholeSelectors: true, zeroEqualsMissing: dryRun == nil}
-	want := map[string]any(withEncodedStringData(manifest))
+	want, owners := withEncodedStringData(manifest), parseManagedFields(live)
 	if dryRun != nil {
-		want = projectMap(want, dryRun)
+		want = owners.projectMap(nil, want, dryRun)
 	}
-	w.compareMaps(nil, live, want)
-	owners := parseManagedFields(live)
-	for i, f := range w.fields {
-		if w.fields[i].before, w.fields[i].after = f.after, f.before; f.before != nil {
-			w.fields[i].owner = owners.ownerOf(f.path)
+	fields := w.walk(live, want)
+	for i, f := range fields {
+		if fields[i].before, fields[i].after = f.after, f.before; f.before != nil {
+			fields[i].owner = owners.ownerOf(f.path)
 		}
 	}
-	return Comparison{before: manifest, after: live, fields: w.fields}
+	return Comparison{before: manifest, after: live, fields: fields}
 }
 
 // MayHaveCreationChanges reports whether a webhook that runs only on creation may have caused a difference. The dry run
@@ -70,13 +68,13 @@ type omittedZero struct{ value any }
 func (z omittedZero) MarshalJSON() ([]byte, error) { return json.Marshal(z.value) }
 
 // projectMap returns the values that result has for the fields of manifest.
-func projectMap(manifest, result map[string]any) map[string]any {
+func (m managedFields) projectMap(p path, manifest, result map[string]any) map[string]any {
 	projected := map[string]any{}
 	for name, value := range manifest {
 		switch {
 		case value == nil:
 		case result[name] != nil:
-			projected[name] = project(name, value, result[name])
+			projected[name] = m.project(append(p, segment{name: name}), value, result[name])
 		case isZero(value):
 			projected[name] = omittedZero{value}
 		}
@@ -84,27 +82,33 @@ func projectMap(manifest, result map[string]any) map[string]any {
 	return projected
 }
 
-func project(name string, manifest, result any) any {
-	switch result := result.(type) {
-	case map[string]any:
-		if fields, isMap := manifest.(map[string]any); isMap {
-			return projectMap(fields, result)
+func (m managedFields) project(p path, manifest, result any) any {
+	if v, ok := allAs[map[string]any](manifest, result); ok {
+		return m.projectMap(p, v[0], v[1])
+	}
+	if v, ok := allAs[[]any](manifest, result); ok {
+		if key := m.listKey(p, v...); key != "" {
+			return m.projectList(p, key, v[0], v[1])
 		}
-	case []any:
-		items, _ := manifest.([]any)
-		key := mergeKey(name, items, result)
-		if key == "" {
-			return result
-		}
-		indexes, projected := indexByKey(items, key), []any{}
-		for _, item := range result {
-			if i, found := indexes[keyOf(item, key)]; found {
-				projected = append(projected, project("", items[i], item))
-			} else if !isMergedList(name) {
-				projected = append(projected, item)
-			}
-		}
-		return projected
 	}
 	return result
+}
+
+func (m managedFields) projectList(p path, key string, manifest, result []any) []any {
+	stated, projected := itemsByKey(manifest, key), []any{}
+	for _, item := range result {
+		if s := (segment{name: keyOf(item, key), isItem: true, mergeKey: key}); stated[s.name] != nil {
+			projected = append(projected, m.project(append(p, s), stated[s.name], item))
+		} else if !m.isMerged(p) {
+			projected = append(projected, item)
+		}
+	}
+	// A client-side apply takes 443/UDP for 443/TCP, so its result can lack an item that no webhook has removed.
+	byKey, byPatchKey := itemsByKey(result, key), itemsByKey(result, patchKey(key))
+	for i, item := range manifest {
+		if byKey[keyOf(item, key)] == nil && byPatchKey[keyOf(item, patchKey(key))] != nil {
+			projected = slices.Insert(projected, min(i, len(projected)), item)
+		}
+	}
+	return projected
 }

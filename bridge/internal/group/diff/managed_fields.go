@@ -57,11 +57,17 @@ func childFields(fields plan.Object, s segment) plan.Object {
 		return fields.NestedObject("f:" + s.name)
 	}
 	for name := range fields {
-		if text, isKey := strings.CutPrefix(name, "k:"); isKey && s.mergeKey != "" {
-			if keys, err := plan.Decode([]byte(text)); err == nil && keyOf(map[string]any(keys), s.mergeKey) == s.name {
-				return fields.NestedObject(name)
-			}
+		if s.mergeKey != "" && keyOf(parseItemKeys(name), s.mergeKey) == s.name {
+			return fields.NestedObject(name)
 		}
 	}
 	return nil
+}
+
+// parseItemKeys returns the keys in a name of the form "k:{KEYS}", or nil.
+func parseItemKeys(name string) (keys map[string]any) {
+	if text, isItem := strings.CutPrefix(name, "k:"); isItem {
+		keys, _ = plan.Decode([]byte(text)) // The API server has validated the name.
+	}
+	return keys
 }

@@ -17,7 +17,7 @@ type segment struct {
 	// name is the name of the field, the value of the item's merge key, or the item's index.
 	name   string
 	isItem bool
-	// mergeKey is the field that identifies the item. It is empty if the item is identified by its index.
+	// mergeKey is the key that identifies the item. It is empty if the item is identified by its index.
 	mergeKey string
 	// isOnlyItem is true if the list has no other item.
 	isOnlyItem bool

@@ -78,7 +78,7 @@ func (s patchSchema) LookupPatchMetadataForSlice(name string) (_ strategicpatch.
 		key = map[string]string{"containers": "containerPort", "initContainers": "containerPort",
 			"spec": "port"}[s.parent]
 	case isMergedList(name):
-		key = mergeKey(name, nil, nil)
+		key = patchKey(conventionalKeys(name)[0])
 	}
 	if key != "" || name == "finalizers" && s.parent == "metadata" {
 		meta.SetPatchStrategies([]string{"merge"})

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"regexp"
+	"slices"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 )
@@ -62,14 +63,14 @@ var versionSuffixPattern = regexp.MustCompile(`-v\d{3,}$`)
 // those, the manifest gets the version that the live object refers to, because an earlier stage may have supplied it.
 func BindVersions(manifest, live plan.Object, deployedName func(kind, name string) string) {
 	liveNames := map[[2]string]string{}
-	visitReferences(live, func(kind, name string) string {
+	visitReferences(live, func(kind, name string, _ plan.Object) string {
 		if key := [2]string{kind, versionSuffixPattern.ReplaceAllString(name, "")}; liveNames[key] != key[1] {
 			liveNames[key] = name
 		}
 		return name
 	})
 	isFromPipeline := live.Annotation("artifact.spinnaker.io/type") != ""
-	visitReferences(manifest, func(kind, name string) string {
+	visitReferences(manifest, func(kind, name string, _ plan.Object) string {
 		if deployed := deployedName(kind, name); deployed != "" {
 			return deployed
 		}
@@ -80,11 +81,23 @@ func BindVersions(manifest, live plan.Object, deployedName func(kind, name strin
 	})
 }
 
+// RequiredConfiguration returns the ConfigMaps and Secrets that the pods of a workload need, without their namespace.
+func RequiredConfiguration(workload plan.Object) (refs []plan.Ref) {
+	visitReferences(Clone(workload), func(kind, name string, reference plan.Object) string {
+		ref := plan.Ref{Kind: kind, Name: name}
+		if ref.HasKind("configMap", "secret") && reference["optional"] != true && !slices.Contains(refs, ref) {
+			refs = append(refs, ref)
+		}
+		return name
+	})
+	return refs
+}
+
 // visitReferences replaces each name that Clouddriver can bind to a versioned object with the result of visit.
-func visitReferences(o plan.Object, visit func(kind, name string) string) {
+func visitReferences(o plan.Object, visit func(kind, name string, reference plan.Object) string) {
 	replace := func(kind string, parent plan.Object, field string) {
 		if name := parent.StringField(field); name != "" {
-			parent[field] = visit(kind, name)
+			parent[field] = visit(kind, name, parent)
 		}
 	}
 	if target := o.NestedObject("spec", "scaleTargetRef"); o.Ref().HasKind("horizontalpodautoscaler") {

@@ -35,6 +35,17 @@ func VerbOf(operation string) string {
 // IsScaleVerb reports whether a rollout with the verb changes only replicas.
 func IsScaleVerb(verb string) bool { return verb == "scale" || verb == "resize server group" }
 
+// IsRestartVerb reports whether a rollout with the verb only restarts pods.
+func IsRestartVerb(verb string) bool { return verb == "rolling restart" || verb == "rollout restart" }
+
+// IsRoutineVerb reports whether a rollout with the verb keeps whichever version runs.
+func IsRoutineVerb(verb string) bool { return IsScaleVerb(verb) || IsRestartVerb(verb) }
+
+// Replaces reports whether a rollout with the later verb replaces the change of one with the earlier verb.
+func Replaces(later, earlier string) bool {
+	return !IsRoutineVerb(later) || IsScaleVerb(later) && IsScaleVerb(earlier)
+}
+
 // Describe names a rollout in a message.
 func Describe(row store.Rollout) string {
 	return fmt.Sprintf("rollout %s (%s %s)", row.ID, row.Verb, row.Target)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
@@ -37,6 +38,8 @@ type Client struct {
 	// admittedMember is the member on which the client's operations are already admitted, or "".
 	admittedMember string
 	decoder        *plan.SharedDecoder
+	// versionSource has the API version in which GetObject reads. It is nil for the preferred version.
+	versionSource plan.Object
 }
 
 // Client returns a client for a group's ordinary operations.
@@ -63,6 +66,13 @@ func (c Client) WithRepeatedReads() Client {
 // WithSharedDecoder returns a client whose decoded objects share memory. They must not be modified.
 func (c Client) WithSharedDecoder() Client {
 	c.decoder = &plan.SharedDecoder{}
+	return c
+}
+
+// InVersionOf returns a client that reads an object for a comparison with o, which may be nil. The object has the API
+// version of o, unless the cluster does not serve that version.
+func (c Client) InVersionOf(o plan.Object) Client {
+	c.versionSource = o
 	return c
 }
 
@@ -121,6 +131,21 @@ func NewGet(ref plan.Ref) *linkv1.Get {
 
 // GetObject reads an object from a member. If the object does not exist, it returns nil and a successful result.
 func (c Client) GetObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
+	// Start with the preferred version, because "not found" in another version can mean that it is not served.
+	live, result := c.getObject(ctx, member, get)
+	if live == nil || c.versionSource == nil ||
+		live.StringField("apiVersion") == c.versionSource.StringField("apiVersion") {
+		return live, result
+	}
+	get = proto.CloneOf(get)
+	get.Kind = c.versionSource.VersionedKind()
+	if converted, second := c.getObject(ctx, member, get); converted != nil || !second.OK() {
+		return converted, second
+	}
+	return live, result
+}
+
+func (c Client) getObject(ctx context.Context, member string, get *linkv1.Get) (plan.Object, Result) {
 	c, get, release, err := c.admitGet(ctx, member, get)
 	if err != nil {
 		return nil, Result{Member: member, Err: err}

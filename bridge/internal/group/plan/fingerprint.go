@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -20,6 +21,8 @@ type Fingerprint struct {
 	UID    string `json:"uid,omitempty"`
 	// ContentHash is the hash of the object's content. It is empty if the object has no content that can be compared.
 	ContentHash string `json:"content,omitempty"`
+	// VersionHash is the ContentHash that a controller would have without its restart triggers, if it has any.
+	VersionHash string `json:"version,omitempty"`
 	// PodTemplateHash is the hash of a controller's pod template. A new template is a new revision.
 	PodTemplateHash string `json:"template,omitempty"`
 	Replicas        int64  `json:"replicas,omitempty"`
@@ -54,7 +57,7 @@ func (s *SharedDecoder) Fingerprint(o Object) Fingerprint {
 		if spec != nil {
 			content["spec"] = encodedSpec
 		}
-		f.ContentHash, f.PodTemplateHash = hashJSON(encodedSpec), hashJSON(template)
+		f.ContentHash, f.PodTemplateHash, f.VersionHash = hashJSON(encodedSpec), hashJSON(template), versionHash(o)
 	case ref.HasKind("configMap", "secret"):
 		// Leave ContentHash empty for a ConfigMap or Secret without data, because a controller may add the data later,
 		// such as a CA bundle or a service account token.
@@ -82,7 +85,8 @@ func (s *SharedDecoder) ContentFingerprint(o Object) Fingerprint {
 	if spec = withoutReplicas(spec); spec["template"] != nil {
 		spec["template"] = s.encodedOrSelf(spec["template"])
 	}
-	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"), ContentHash: hashJSON(spec)}
+	f := Fingerprint{Exists: true, UID: o.NestedObject("metadata").StringField("uid"), ContentHash: hashJSON(spec),
+		VersionHash: versionHash(o)}
 	f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 	return f
 }
@@ -119,9 +123,16 @@ func (o Object) ComparableContent() map[string]any {
 	return content
 }
 
-// Matches reports whether live describes the same object as f, with the same content.
+// Matches reports whether live describes the same object as f, with the same version.
 func (f Fingerprint) Matches(live Fingerprint) bool {
-	return f.Exists == live.Exists && f.UID == live.UID && (f.ContentHash == "" || f.ContentHash == live.ContentHash)
+	return f.Exists == live.Exists && f.UID == live.UID && (f.ContentHash == "" || f.HasSameVersion(live))
+}
+
+// HasSameVersion reports whether two objects have the same content, apart from routine writes. Fingerprints of release
+// 0.3.0 have no VersionHash.
+func (f Fingerprint) HasSameVersion(other Fingerprint) bool {
+	return f.ContentHash == other.ContentHash ||
+		cmp.Or(f.VersionHash, f.ContentHash) == cmp.Or(other.VersionHash, other.ContentHash)
 }
 
 func withoutReplicas(spec Object) Object {
@@ -135,14 +146,6 @@ func hashJSON(value any) string {
 	defer e.release()
 	sum := sha256.Sum256(e.encode(value))
 	return hex.EncodeToString(sum[:12])
-}
-
-// HasContent reports whether a live object has the content of a manifest, apart from metadata and replicas.
-func (o Object) HasContent(manifest Object) bool {
-	if applied := o.LastApplied(); applied != nil {
-		return jsonEqual(applied.ComparableContent(), manifest.ComparableContent())
-	}
-	return containsFields(o.ComparableContent(), manifest.ComparableContent())
 }
 
 // EqualIgnoringReplicas reports whether two manifests differ at most in their number of replicas.

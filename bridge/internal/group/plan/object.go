@@ -157,6 +157,14 @@ func (o Object) Ref() Ref {
 	return Ref{Kind: kind, Namespace: metadata.StringField("namespace"), Name: metadata.StringField("name")}
 }
 
+// VersionedKind returns the kind in the form that also selects the object's API version, such as "Deployment.v1.apps".
+func (o Object) VersionedKind() string {
+	if group, version, found := strings.Cut(o.StringField("apiVersion"), "/"); found {
+		return o.StringField("kind") + "." + version + "." + group
+	}
+	return o.StringField("kind")
+}
+
 // Content returns the fields other than metadata and status. The values are shared with the object.
 func (o Object) Content() Object {
 	content := maps.Clone(o)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
@@ -18,6 +19,9 @@ import (
 func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live plan.Object) (rollback.Decision,
 	member.Result) {
 	success, ref := member.Success(r.result.Name), live.Ref()
+	if c.IsCreation() && ref.HasKind("service") {
+		return r.checkCallers(ctx, ref)
+	}
 	// A custom resource that stays may use the created objects in a way that only its operator knows.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 		return o.State == rollback.Kept && !o.IsDependent && strings.Contains(plan.NormalizeKind(o.Ref.Kind), ".")
@@ -27,11 +31,7 @@ func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live
 	for _, kind := range c.UserKinds() {
 		user := ""
 		visit := func(o plan.Object) {
-			if user != "" || !rollback.Uses(o, ref) {
-				return
-			}
-			// In a dry run, the objects that count as rolled back still have the change.
-			if state := r.stateOf(o.Ref()); !r.DryRun || state != rollback.Restored && state != rollback.Removed {
+			if user == "" && rollback.Uses(o, ref) && !r.wouldBeUndone(o.Ref()) {
 				user = o.Ref().String()
 			}
 		}
@@ -68,4 +68,54 @@ func (r *memberRestorer) keepAfterFailure(ctx context.Context, problem string, r
 		return rollback.Decision{}, result
 	}
 	return rollback.KeepUnverified(problem + ": " + result.ToProblem(nil, false).Reason), member.Success(r.result.Name)
+}
+
+// checkReferences returns a decision with a reason if a restored workload would need configuration that is gone.
+func (r *memberRestorer) checkReferences(ctx context.Context, c rollback.Change,
+	target, live plan.Object) rollback.Decision {
+	current := diff.RequiredConfiguration(live)
+	for _, ref := range diff.RequiredConfiguration(target) {
+		isNew := live != nil && !slices.Contains(current, ref)
+		if ref.Namespace = c.Ref.Namespace; !isNew || r.stateOf(ref) == rollback.Restored {
+			continue
+		}
+		// The agent may not be allowed to read Secrets. The wait for the workload then finds a missing one.
+		if o, result := r.client.GetObject(ctx, r.result.Name, member.NewGet(ref)); o == nil && result.OK() {
+			return rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.MissingConfig,
+				Reason: "its previous version needs " + ref.String() + ", which does not exist; create it first"}
+		}
+	}
+	return rollback.Decision{}
+}
+
+// checkCallers returns a decision with a reason if the API server would keep calling a Service that is to be removed.
+func (r *memberRestorer) checkCallers(ctx context.Context, service plan.Ref) (d rollback.Decision, _ member.Result) {
+	visit := func(o plan.Object) {
+		if rollback.Calls(o, service) && !r.wouldBeUndone(o.Ref()) {
+			d = rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.InUse,
+				Reason: o.Ref().String() + " calls it and would fail without it; delete or change that resource first"}
+		}
+	}
+	queries := []rollback.Query{
+		{Kind: "validatingWebhookConfiguration"}, {Kind: "mutatingWebhookConfiguration"}, {Kind: "apiService"},
+	}
+	for _, c := range r.changes { // The list of all CRDs is often too large.
+		if c.Ref.HasKind("customResourceDefinition") && c.IsCreation() {
+			queries = append(queries, rollback.Query{Kind: c.Ref.Kind, FieldSelector: "metadata.name=" + c.Ref.Name})
+		}
+	}
+	for _, q := range queries {
+		// An agent that is limited to namespaces can neither list these kinds nor install what uses them.
+		result := r.client.VisitObjects(ctx, r.result.Name, "", q, visit)
+		if !result.OK() && !result.FailedWith("Forbidden") && !result.IsNotFound() {
+			return r.keepAfterFailure(ctx, "cannot check whether a "+q.Kind+" calls it", result)
+		}
+	}
+	return d, member.Success(r.result.Name)
+}
+
+// wouldBeUndone reports whether a dry run counts an object as rolled back, although it still has the change.
+func (r *memberRestorer) wouldBeUndone(ref plan.Ref) bool {
+	state := r.stateOf(ref)
+	return r.DryRun && (state == rollback.Restored || state == rollback.Removed)
 }

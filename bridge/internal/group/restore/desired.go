@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/desired"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 )
 
 // This file restores the group's desired state after a complete rollback.
@@ -31,11 +30,12 @@ func newLaterDesiredChanges() laterDesiredChanges {
 func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
 	succeeded := other.State.Outcome.Succeeded()
 	if other.Row.Group != target.Row.Group || other.Row.Verb == journal.SyncVerb || other.State.StartedWaveCount == 0 ||
-		other.Row.StartedAt <= target.Row.StartedAt && !succeeded || other.Rollback.HasUndoneRollout() {
+		other.Row.StartedAt <= target.Row.StartedAt && !succeeded || other.Rollback.HasUndoneRollout() ||
+		journal.IsRestartVerb(other.Row.Verb) {
 		return
 	}
 	keys := desired.Keys(other.Detail.ClaimedObjects)
-	if !journal.IsScaleVerb(other.Row.Verb) || journal.IsScaleVerb(target.Row.Verb) {
+	if journal.Replaces(other.Row.Verb, target.Row.Verb) {
 		maps.Copy(c.replaced, keys)
 		return
 	}
@@ -45,10 +45,11 @@ func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
 }
 
 // markDesiredStateOutdated runs before the first write. If the rollback does not complete, a sync then does not deploy
-// the target's manifests again.
+// the target's manifests again. A rollback that writes nothing leaves the desired state valid.
 func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
-	if !r.target.Detail.ObjectsMarkedOutdated || r.hasRestoredDesiredState() ||
-		r.report.CountMembers(rollback.MemberPending) == 0 {
+	r.outdatedMu.Lock()
+	defer r.outdatedMu.Unlock()
+	if r.isMarkedOutdated || !r.target.Detail.ObjectsMarkedOutdated || r.hasRestoredDesiredState() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
@@ -61,6 +62,7 @@ func (r *rollbackRun) markDesiredStateOutdated(ctx context.Context) error {
 			return err
 		}
 	}
+	r.isMarkedOutdated = true
 	return nil
 }
 

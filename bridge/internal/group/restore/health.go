@@ -21,7 +21,7 @@ import (
 const unblockTimeout = 30 * time.Second
 
 // awaitHealthy returns why a restored workload is not healthy once timeout has passed since startedAt, or "".
-func (r *memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Change, startedAt time.Time,
+func (r *memberRestorer) awaitHealthy(ctx context.Context, startedAt time.Time,
 	timeout time.Duration) string {
 	waiter := *r
 	waiter.client = r.client.WithRepeatedReads() // The history already has the read before the restore.
@@ -29,7 +29,7 @@ func (r *memberRestorer) awaitHealthy(ctx context.Context, changes []rollback.Ch
 	remaining := max(time.Until(startedAt.Add(cmp.Or(timeout, unblockTimeout))), 2*member.RetryInterval)
 	for deadline := time.Now().Add(remaining); ctx.Err() == nil; {
 		reason := ""
-		for _, c := range changes {
+		for _, c := range r.changes {
 			if c.RunsPods() && !c.Ref.IsJobOrPod() && r.stateOf(c.Ref) == rollback.Restored &&
 				(timeout > 0 || c.Ref.HasKind("statefulSet")) {
 				reason = cmp.Or(reason, waiter.unhealthyReason(ctx, c))
@@ -101,8 +101,8 @@ func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chan
 }
 
 // predictBlockingPods adds the pods that the wait for the restored StatefulSets would delete to a dry run's result.
-func (r *memberRestorer) predictBlockingPods(ctx context.Context, changes []rollback.Change) {
-	for _, c := range changes {
+func (r *memberRestorer) predictBlockingPods(ctx context.Context) {
+	for _, c := range r.changes {
 		if c.Ref.HasKind("statefulSet") && r.stateOf(c.Ref) == rollback.Restored {
 			set, result := r.readLiveObject(ctx, c)
 			if set != nil {

@@ -150,7 +150,7 @@ func (r *rollbackRun) encodeRow() (err error) {
 func (r *rollbackRun) awaitLease(ctx context.Context) error {
 	for ctx.Err() == nil {
 		r.mu.Lock()
-		hasLease := r.DryRun || time.Since(r.leaseStartedAt) <= rollout.LeaseTTL
+		hasLease := time.Since(r.leaseStartedAt) <= rollout.LeaseTTL
 		r.mu.Unlock()
 		if hasLease {
 			return nil

@@ -7,10 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
@@ -31,14 +29,18 @@ type memberRestorer struct {
 	*rollbackRun
 
 	// client is admitted on the member while writeIfAllowed runs a write.
-	client member.Client
-	result *rollback.MemberResult
-	// keepsAllObjects is true if a workload that is not rolled back needs the configuration of the rollout.
+	client  member.Client
+	result  *rollback.MemberResult
+	changes []rollback.Change
+	// DryRun is true for a requested dry run, and while the member is planned.
+	DryRun bool
+	// keepsAllObjects is true if the plan has found an essential object that cannot be rolled back.
 	keepsAllObjects bool
 }
 
 func (r *rollbackRun) newRestorer(m *rollback.MemberResult) *memberRestorer {
-	return &memberRestorer{rollbackRun: r, client: r.Pool.RollbackClient(r.target.Row.Group), result: m}
+	return &memberRestorer{rollbackRun: r, client: r.Pool.RollbackClient(r.target.Row.Group), result: m,
+		DryRun: r.DryRun}
 }
 
 // fail ends the rollback of the member. The member stays pending instead if the rollback is being stopped.
@@ -57,7 +59,7 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		changes, reason, err := r.loadChanges(ctx, r.result.Name)
 		if err != nil && attempt < maxRestoreAttempts && backoff.Sleep(ctx, member.RetryInterval) == nil &&
-			r.awaitLease(ctx) == nil {
+			(r.DryRun || r.awaitLease(ctx) == nil) {
 			continue
 		}
 		if err != nil || reason != "" {
@@ -68,54 +70,29 @@ func (r *memberRestorer) loadChangesWithRetry(ctx context.Context) []rollback.Ch
 	return nil
 }
 
-// restoreExisting restores the objects that existed before the rollout.
+// restoreExisting plans the member, and restores the objects that existed before the rollout.
 func (r *memberRestorer) restoreExisting(ctx context.Context) {
-	changes := r.loadChangesWithRetry(ctx)
-	r.keepsAllObjects = r.recordWorkloadWithNewerChange(ctx, changes)
-	for _, c := range changes {
-		if !c.IsCreation() && r.isActive(ctx) {
+	r.changes = r.loadChangesWithRetry(ctx)
+	r.planMember(ctx)
+	for _, c := range r.changes {
+		if !c.IsRemovedLast() && r.isActive(ctx) {
 			r.restoreObject(ctx, c)
 		}
 	}
 }
 
-// recordWorkloadWithNewerChange records the result of a workload that cannot be rolled back, and reports whether there
-// is one. It looks only if the rollout has changed configuration in place, which is restored before the workloads.
-// Their pods would otherwise get a combination that nobody has deployed.
-func (r *memberRestorer) recordWorkloadWithNewerChange(ctx context.Context, changes []rollback.Change) bool {
-	if !slices.ContainsFunc(changes, func(c rollback.Change) bool { return c.IsUsedByPods() && !c.IsCreation() }) {
-		return false
-	}
-	for _, c := range changes {
-		if !c.RunsPods() || c.Intent.IsTrafficPatch || r.stateOf(c.Ref) != rollback.Unchanged ||
-			r.accessProblem(ctx, c).ReasonCode != "" {
-			continue
-		}
-		switch d, live, result := r.decideObject(ctx, c, r.interrupted[r.result.Name]); {
-		case !result.OK():
-			r.recordResult(ctx, c, d, result)
-			return true
-		case d.State == rollback.Skipped && live != nil &&
-			(c.Ref.IsNativeKind() || live.NestedObject("spec", "template") != nil):
-			r.recordResult(ctx, c, d, result)
-			return true
-		}
-	}
-	return false
-}
-
 // completeMember waits for the restored workloads, and then removes the objects that the rollout created. The pods of
 // the rollout's version may need these objects until they are replaced.
 func (r *memberRestorer) completeMember(ctx context.Context, startedAt time.Time, healthTimeout time.Duration) {
-	changes := r.loadChangesWithRetry(ctx)
+	r.changes = r.loadChangesWithRetry(ctx)
 	unhealthy := ""
 	if r.DryRun {
-		r.predictBlockingPods(ctx, changes)
-	} else {
-		unhealthy = r.awaitHealthy(ctx, changes, startedAt, healthTimeout)
+		r.predictBlockingPods(ctx)
+	} else if unhealthy = r.awaitHealthy(ctx, startedAt, healthTimeout); r.retryAfterWebhookFailures(ctx) {
+		unhealthy = r.awaitHealthy(ctx, time.Now(), healthTimeout)
 	}
-	for _, c := range changes {
-		if c.IsCreation() && r.isActive(ctx) {
+	for _, c := range r.changes {
+		if c.IsRemovedLast() && r.isActive(ctx) {
 			r.restoreObject(ctx, c)
 		}
 	}
@@ -182,28 +159,13 @@ func (r *memberRestorer) recordResult(ctx context.Context, c rollback.Change, d 
 			ReasonCode: result.ReasonCode(), Reason: reason})
 	case d.State != rollback.Unchanged:
 		r.result.Objects = append(r.result.Objects, rollback.ObjectResult{Ref: c.Ref, State: d.State,
-			ReasonCode: d.ReasonCode, Reason: d.Reason + r.describeEdits(ctx, c, d), IsUnverified: d.IsUnverified,
+			ReasonCode: d.ReasonCode, Reason: d.Reason, IsUnverified: d.IsUnverified,
 			NeedsDeploy: d.NeedsDeploy})
 	}
 }
 
-// describeEdits returns a suffix for the reason of an edited object, such as ": image by kubectl-set", or "". It reads
-// the object again, because the other reads of a rollback omit the field managers.
-func (r *memberRestorer) describeEdits(ctx context.Context, c rollback.Change, d rollback.Decision) string {
-	if d.Unedited == nil {
-		return ""
-	}
-	get := member.NewGet(c.Ref)
-	get.ManagedFields = true
-	live, _ := r.client.GetObject(ctx, r.result.Name, get) // The reason is complete without the suffix.
-	if edits := diff.DescribeEdits(d.Unedited, live); edits != "" {
-		return ": " + edits
-	}
-	return ""
-}
-
 // accessProblem returns why the rollback must not change an object in the member, if it must not. The circuit breaker
-// is not a reason, because a rollback repairs the failures that open it.
+// is not a reason, because a rollback repairs the failures that open it. Neither is leaving the group.
 func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) rollout.Problem {
 	name, spec := r.result.Name, r.Directory.FindSpec(r.target.Row.Group)
 	if reason := r.Guard.StopReason(ctx, r.target.Row.Group, nil, false); reason.ReasonCode != "" || spec == nil {
@@ -212,9 +174,8 @@ func (r *memberRestorer) accessProblem(ctx context.Context, c rollback.Change) r
 	if freeze := r.Guard.DescribeFreeze(name); freeze != "" {
 		return rollout.Problemf(reasoncode.Frozen, "the account is %s", freeze)
 	}
-	// The permission to manage a group covers only its current members.
-	if account, found := r.Directory.Accounts.Find(ctx, name); !found || !registry.IsMember(spec, &account) {
-		return rollout.Problemf(reasoncode.MemberNotFound, "the account is no longer a member of the group")
+	if _, found := r.Directory.Accounts.Find(ctx, name); !found {
+		return rollout.Problemf(reasoncode.MemberNotFound, "the account no longer exists")
 	}
 	step := plan.Step{Ref: c.Ref, IsTrafficPatch: c.Intent.IsTrafficPatch}
 	if err := r.Directory.ValidateScope(ctx, name, &plan.Plan{Steps: []plan.Step{step}}); err != nil {
@@ -231,6 +192,11 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 		if live, result = r.readLiveObject(ctx, c); !result.OK() {
 			return d, nil, result
 		}
+	}
+	if r.laterScales[[2]string{account, c.Ref.Key()}] {
+		c = c.KeepingReplicas(live)
+	} else if c.Autoscaler.Name != "" && r.stateOf(c.Autoscaler) == rollback.Removed {
+		c = c.RestoringReplicas(live)
 	}
 	reason := r.newerChange(c)
 	if reason == "" && r.mayStopServing(c) {
@@ -264,13 +230,16 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 	// always created.
 	if i := slices.IndexFunc(r.result.Objects, func(o rollback.ObjectResult) bool {
 		return o.IsProblem() && !o.Ref.HasKind("pod")
-	}); i >= 0 && (c.IsCreation() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
+	}); i >= 0 && (c.IsRemovedLast() || c.Intent.IsTrafficPatch || r.keepsAllObjects && d.Action != rollback.Create) {
 		reason := " was not rolled back and may need it"
 		if r.DryRun {
 			reason = " would not be rolled back and may need it"
 		}
 		return rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Blocked,
 			Reason: r.result.Objects[i].Ref.String() + reason}, result
+	}
+	if failed := r.checkReferences(ctx, c, d.Target, live); failed.Reason != "" {
+		return failed, result
 	}
 	if failed, result := r.checkOwners(ctx, c.AddedOwners(d, live)); failed.Reason != "" {
 		return failed, result
@@ -284,18 +253,25 @@ func (r *memberRestorer) tryRestore(ctx context.Context, c rollback.Change, inte
 		}
 		deletion.addNote(&d)
 	}
-	return d, r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
+	result = r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
 		return r.applyDecision(ctx, c, d, live, deletion)
 	})
+	if r.DryRun && r.isInconclusive(c, result) {
+		d.ReasonCode = reasoncode.NoDryRunResult
+		d.Reason = "a dry run cannot confirm this: " + result.ToProblem(nil, c.MayTouchSecret()).Reason
+		return d, member.Inconclusive(r.result.Name)
+	}
+	return d, result
 }
 
-// readLiveObject returns the live object in the API version that the rollout stored.
-func (r *memberRestorer) readLiveObject(ctx context.Context, c rollback.Change) (plan.Object, member.Result) {
-	ref, deadline := c.Ref, time.Now().Add(member.ReconnectTimeout)
-	live, result := r.client.GetObjectWithRetry(ctx, deadline, r.result.Name, ref)
-	var differs bool
-	if ref.Kind, differs = c.PinnedKind(live); differs {
-		return r.client.GetObjectWithRetry(ctx, deadline, r.result.Name, ref)
-	}
+// readLiveObject returns the live object with its managed fields, in the API version that the rollout stored.
+func (r *memberRestorer) readLiveObject(ctx context.Context,
+	c rollback.Change) (live plan.Object, result member.Result) {
+	get := member.NewGet(c.Ref)
+	get.ManagedFields = true
+	result = member.RetryWhileDisconnected(ctx, time.Now().Add(member.ReconnectTimeout), func() member.Result {
+		live, result = r.client.InVersionOf(c.Stored()).GetObject(ctx, r.result.Name, get)
+		return result
+	})
 	return live, result
 }

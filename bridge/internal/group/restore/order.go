@@ -18,7 +18,8 @@ import (
 
 // This file keeps a rollback from undoing other rollouts. A rollback never stops a rollout. It commits its claims and
 // then reads those of other rollouts, as described in package deploy. If it finds a rollout, it leaves that rollout's
-// objects alone. If a rollout finds the rollback, that rollout stops the rollback and waits.
+// objects alone. If a rollout finds the rollback, that rollout stops the rollback and waits. A scale or a restart
+// runs next to a rollback instead, because they write different fields.
 
 // otherRolloutsPageSize limits the rollouts that a rollback holds in memory at the same time.
 const otherRolloutsPageSize = 25
@@ -89,16 +90,19 @@ func (r *rollbackRun) mayShareMember(row store.Rollout) bool {
 // object does not show every newer change, because another rollout may have deployed the same content.
 func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 	r.newerChanges, r.laterDesired = map[[2]string]string{}, newLaterDesiredChanges()
+	r.laterScales = map[[2]string]bool{}
 	superseded, own := map[string]string{}, r.target.Detail.ClaimedObjects
 	err := r.forEachOtherRollout(ctx, func(other *journal.Record) {
 		r.laterDesired.addRollout(r.target, other)
+		if !journal.Replaces(other.Row.Verb, r.target.Row.Verb) {
+			r.recordLaterScale(other)
+			return
+		}
 		// A running rollout without a recent heartbeat counts too, because it can be resumed without another check.
 		// That does not apply once it has a stop request.
 		running := other.Row.State == string(rollout.Running) && (other.IsRunning() || other.Row.StopReason == "")
 		conflicts := running && plan.ClaimsConflict(own, other.Detail.ClaimedObjects)
-		// A later scale does not replace a deploy. The comparison with the live object preserves its replicas.
-		isNewer := other.Row.StartedAt > r.target.Row.StartedAt &&
-			(!journal.IsScaleVerb(other.Row.Verb) || journal.IsScaleVerb(r.target.Row.Verb))
+		isNewer := other.Row.StartedAt > r.target.Row.StartedAt
 		name, restored := journal.Describe(other.Row), other.Rollback.RestoredMembers()
 		for _, m := range other.State.Members {
 			if !r.isChanged[m.Name] {
@@ -128,6 +132,20 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 		return err
 	}
 	return r.keepReplacementVersions(ctx)
+}
+
+func (r *rollbackRun) recordLaterScale(other *journal.Record) {
+	if !journal.IsScaleVerb(other.Row.Verb) || other.Row.StartedAt <= r.target.Row.StartedAt {
+		return
+	}
+	restored := other.Rollback.RestoredMembers()
+	for _, name := range other.ChangedMembers() {
+		for key := range other.Detail.ClaimedObjects {
+			if !restored[name] {
+				r.laterScales[[2]string{name, key}] = true
+			}
+		}
+	}
 }
 
 // keepReplacementVersions keeps a versioned ReplicaSet if a later rollout has changed another of its versions. A

@@ -27,7 +27,7 @@ func (r *rollbackRun) findLaterStages(ctx context.Context) (reasons map[string]s
 		return nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.StartedAt <= target.StartedAt || row.Verb == journal.RunJobVerb
+		return row.StartedAt <= target.StartedAt || row.Verb == journal.RunJobVerb || journal.IsRestartVerb(row.Verb)
 	})
 	rollbacks, err := r.Journal.FindRollbacks(ctx, rows)
 	if err != nil {

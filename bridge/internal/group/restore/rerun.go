@@ -50,7 +50,7 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 					r.reportEarlierFailure(m.Name, row)
 					delete(openKeys, m.Name)
 				}
-			case !journal.IsScaleVerb(row.Verb) || journal.IsScaleVerb(r.target.Row.Verb):
+			case journal.Replaces(row.Verb, r.target.Row.Verb):
 				for key := range earlier.Detail.ClaimedObjects {
 					delete(keys, key)
 				}
@@ -74,7 +74,8 @@ func (r *rollbackRun) findRolloutsSinceFailures(ctx context.Context) ([]store.Ro
 		return nil, nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(row store.Rollout) bool {
-		return row.ID == r.RolloutID || row.StartedAt > r.target.Row.StartedAt || row.StartedWaveCount == 0
+		return row.ID == r.RolloutID || row.StartedAt > r.target.Row.StartedAt || row.StartedWaveCount == 0 ||
+			journal.IsRestartVerb(row.Verb)
 	})
 	rollbacks, err := r.Journal.FindRollbacks(ctx, rows)
 	for ; len(rows) > 0; rows = rows[:len(rows)-1] {

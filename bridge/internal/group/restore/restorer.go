@@ -74,6 +74,8 @@ type RollbackOptions struct {
 	AllowPartial bool
 	// NoWait returns as soon as the rollback is in the journal. A dry run ignores it.
 	NoWait bool
+	// CanManage reports whether the caller may change an account, which may have left the group. nil allows all.
+	CanManage func(account string) bool
 }
 
 // rollbackRequest describes a rollback to run or to wait for.
@@ -110,6 +112,12 @@ func (rs *Restorer) RollBack(ctx context.Context, visible registry.Visibility, g
 			`it is still running; stop it first with "fairlead group abort %s"`, shell.Quote(group)))
 	case len(target.ChangedMembers()) == 0:
 		return rolloutstatus.Status{}, rejectRollback(target, "it did not change any cluster")
+	}
+	for _, account := range target.ChangedMembers() {
+		if opts.CanManage != nil && !opts.CanManage(account) {
+			return rolloutstatus.Status{}, rejectRollback(target, fmt.Sprintf(
+				"it changed the account %q, which you may not manage; ask an operator to roll it back", account))
+		}
 	}
 	if opts.NoWait && !opts.DryRun {
 		return rs.startRollback(ctx, target, opts)

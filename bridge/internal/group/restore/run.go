@@ -47,12 +47,17 @@ type rollbackRun struct {
 	detail           journal.Detail
 	previousDesired  desired.Snapshot
 	laterDesired     laterDesiredChanges
+	// outdatedMu guards isMarkedOutdated, and makes all members wait for markDesiredStateOutdated.
+	outdatedMu       sync.Mutex
+	isMarkedOutdated bool
 	// isChanged is the set of members that the target changed.
 	isChanged map[string]bool
 	// interrupted is the set of members in which an earlier attempt may have stopped between two writes.
 	interrupted map[string]bool
 	// newerChanges maps a member and the key of an object to the reason why another rollout keeps the object.
 	newerChanges map[[2]string]string
+	// laterScales is the set of members and keys of the objects that a later rollout has scaled.
+	laterScales map[[2]string]bool
 	// laterStages maps a member to the reason why a later stage of the pipeline may depend on the target.
 	laterStages map[string]string
 	// writeCtx is the context of writes. It outlives a stop, because canceling a write would make its result unknown.
@@ -149,9 +154,6 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	}
 	r.reportRecorded()
 	if err := r.checkOtherRollouts(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.markDesiredStateOutdated(ctx); err != nil {
 		return nil, err
 	}
 	writeCtx, cancelWrites := context.WithCancel(context.WithoutCancel(ctx))

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -26,7 +27,7 @@ func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 		return member.Result{Err: err}
 	}
 	defer release()
-	if err := r.awaitLease(ctx); err != nil {
+	if err := r.prepareWrite(ctx); err != nil {
 		return member.Result{Err: err}
 	}
 	if reason := r.accessProblem(ctx, c); reason.ReasonCode != "" {
@@ -35,6 +36,20 @@ func (r *memberRestorer) writeIfAllowed(ctx context.Context, c rollback.Change,
 	defer func(original member.Client) { r.client = original }(r.client)
 	r.client = admitted
 	return write(r.writeCtx)
+}
+
+// prepareWrite waits until the journal and the desired state are ready for a write.
+func (r *memberRestorer) prepareWrite(ctx context.Context) (err error) {
+	for attempt := 1; !r.DryRun && attempt <= maxRestoreAttempts; attempt++ {
+		if err := r.awaitLease(ctx); err != nil {
+			return err
+		}
+		if err = r.markDesiredStateOutdated(ctx); err == nil {
+			return r.awaitLease(ctx)
+		}
+		_ = backoff.Sleep(ctx, member.RetryInterval) // awaitLease checks ctx.
+	}
+	return err
 }
 
 // applyDecision sends the writes of a decision, and returns the first failure.

@@ -4,13 +4,12 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
-	"slices"
-	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 )
 
-// This file compares and merges objects. No function modifies its arguments.
+// This file selects and compares the fields that a rollback writes. No function modifies its arguments.
 
 // maxAnnotationBytes is the API server's limit on the total size of an object's annotations.
 const maxAnnotationBytes = 256 << 10
@@ -61,7 +60,7 @@ func withLastApplied(o, source plan.Object) plan.Object {
 func restorableFields(o plan.Object) plan.Object {
 	annotations := map[string]any{}
 	for name, value := range o.NestedObject("metadata", "annotations") {
-		if !strings.HasPrefix(name, "deployment.kubernetes.io/") && name != "deprecated.daemonset.template.generation" {
+		if !plan.IsStatusAnnotation(name) {
 			annotations[name] = value
 		}
 	}
@@ -73,91 +72,47 @@ func restorableFields(o plan.Object) plan.Object {
 			metadata[name] = value
 		}
 	}
+	if diff.HasAggregatedRules(o) {
+		o = withField(o, nil, "rules")
+	}
 	return withField(o.Content(), metadata, "metadata")
 }
 
-// revert undoes the difference between before and after in live. It reports a conflict if a field that differs has a
-// third value in live. path is the location of the three objects, such as ".spec".
-func revert(before, after, live plan.Object, path string) (target plan.Object, conflict bool) {
-	target = plan.Object{}
-	maps.Copy(target, live)
-	fields := plan.Object{}
-	maps.Copy(fields, before)
-	maps.Copy(fields, after)
-	for name := range fields {
-		b, a, l, field := before[name], after[name], live[name], path+"."+name
-		switch {
-		case equal(b, a) || equal(l, b):
-		case equal(l, a):
-			target[name] = b
-		case isMapOrNil(b) && isMapOrNil(a) && isMapOrNil(l):
-			nested, nestedConflict := revert(before.NestedObject(name), after.NestedObject(name),
-				live.NestedObject(name), field)
-			target[name], conflict = map[string]any(nested), conflict || nestedConflict
-		case field != ".spec.replicas" && field != ".metadata.finalizers": // Controllers share these two fields.
-			conflict = true
-		}
-		if target[name] == nil {
-			delete(target, name)
-		}
-	}
-	return target, conflict
-}
-
-func isMapOrNil(value any) bool {
-	_, isMap := value.(map[string]any)
-	return isMap || value == nil
-}
-
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
-
-// contains reports whether actual has every field of want with the same value. A list must contain each wanted item.
-func contains(actual, want any) bool {
-	switch want := want.(type) {
-	case map[string]any:
-		actual, _ := actual.(map[string]any)
-		for name, value := range want {
-			if !contains(actual[name], value) {
-				return false
-			}
-		}
-		return true
-	case []any:
-		actual, _ := actual.([]any)
-		return !slices.ContainsFunc(want, func(wanted any) bool {
-			return !slices.ContainsFunc(actual, func(item any) bool { return contains(item, wanted) })
-		})
-	case json.Number:
-		// Compare numbers by value, because Clouddriver writes 2 as 2.0 if it read the number from a cluster.
-		actual, _ := actual.(json.Number)
-		a, errA := actual.Float64()
-		b, errB := want.Float64()
-		return errA == nil && errB == nil && a == b
-	}
-	return equal(actual, want)
-}
 
 func hasSameLastApplied(a, b plan.Object) bool {
 	return a.Annotation(plan.LastAppliedAnnotation) == b.Annotation(plan.LastAppliedAnnotation)
 }
 
-// hasSameContent reports whether nobody has edited or applied an object since it was stored. Kubernetes itself adds
-// fields to Pods and ServiceAccounts, so added fields do not count for these kinds.
+// hasSameContent reports whether a live object is a copy of a stored object that nobody has edited or applied since.
 func hasSameContent(stored, live plan.Object) bool {
-	if stored.Ref().HasKind("pod", "serviceAccount") {
-		return hasSameLastApplied(stored, live) && contains(live.ComparableContent(), stored.ComparableContent())
-	}
-	return hasSameLastApplied(stored, live) && equal(stored.ComparableContent(), live.ComparableContent())
+	return hasSameLastApplied(stored, live) && diff.Edits(stored, nil, stored, live).IsEmpty()
 }
 
-// hasNewerContent reports whether an object would still differ from before once the rollout's change is reverted, which
-// means that someone has changed it since. Restoring only some fields would then produce a version that nobody has
-// deployed. Controllers add fields to many kinds, so an added field counts only in workloads, ConfigMaps and Secrets.
-func hasNewerContent(ref plan.Ref, before, target plan.Object) bool {
-	if ref.IsController() || ref.HasKind("cronJob", "configMap", "secret") {
-		return !hasSameLastApplied(before, target) || !equal(before.ComparableContent(), target.ComparableContent())
+// manifest returns the rollout's manifest, or nil if there is none in the API version of the stored objects.
+func (c Change) manifest() plan.Object {
+	if m := decode(c.Intent.Manifest); m.StringField("apiVersion") == c.after.StringField("apiVersion") {
+		return m
 	}
-	return !hasSameLastApplied(before, target) || !contains(target.ComparableContent(), before.ComparableContent())
+	return nil
+}
+
+// findEdits names what someone has edited since the rollout, or returns "".
+func (c Change) findEdits(live plan.Object) string {
+	manifest := c.manifest()
+	if manifest == nil {
+		manifest = c.after.LastApplied()
+	}
+	if manifest == nil {
+		manifest = c.after
+	}
+	switch edits := diff.Edits(manifest, c.before, c.after, live); {
+	case !edits.IsEmpty():
+		return edits.Summary()
+	case !hasSameLastApplied(c.after, live) && (c.before == nil || !hasSameLastApplied(c.before, live)):
+		return "another manifest was applied"
+	}
+	return ""
 }
 
 // isSameObject reports whether a and b are both nil, or have the same UID and the same restorable fields.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/redact"
@@ -17,6 +18,8 @@ type Change struct {
 	// PlanKey is the key of the object in the rollout's plan, which may lack the namespace.
 	PlanKey string
 	Intent  Intent
+	// Autoscaler is the autoscaler that the rollout created for the object, or the zero Ref.
+	Autoscaler plan.Ref
 
 	// before and after are nil if the object did not exist. after is meaningful only if outcomeKnown is true.
 	before, after             plan.Object
@@ -27,30 +30,41 @@ type Change struct {
 }
 
 // Changes returns the objects that need a rollback, in the order in which they must be restored: first the objects that
-// workloads depend on, then workloads, then pods. The objects that the rollout created come last, in reverse order.
+// workloads depend on, then workloads, then pods. The created objects come first or last (IsRemovedLast).
 func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 	byKey := map[string]Outcome{}
 	for _, o := range outcomes {
 		byKey[o.Ref.Key()] = o
 	}
-	var existing, created []Change
+	var first, existing, created []Change
+	autoscalers := findCreatedAutoscalers(entries)
 	for _, e := range entries {
 		o, known := byKey[e.Ref.Key()]
 		delete(byKey, e.Ref.Key())
 		c := Change{Ref: e.Ref, PlanKey: e.Ref.Key(), Intent: e.Intent, before: decode(e.Before),
 			after: decode(o.After), outcomeKnown: known, isUncertain: e.IsUncertain, wasCreated: o.WasCreated,
-			adoptable: e.Adoptable, period: period}
+			adoptable: e.Adoptable, period: period, Autoscaler: autoscalers[e.Ref.Key()]}
 		if !c.isUncertain && (o.IsUnchanged || known && isSameObject(c.before, c.after)) {
-			continue
+			if c.after = c.before; c.Autoscaler.Name == "" || c.before == nil {
+				continue
+			}
+		}
+		if c.after != nil && (c.Intent.OnlyScales() || c.Intent.Restarts) {
+			// Omit what a concurrent rollback has written between the two reads.
+			c.after, c.outcomeKnown = c.inferAfter(c.after)
 		}
 		for _, object := range []plan.Object{c.before, c.after} {
 			if object != nil {
 				c.Ref = object.Ref()
 			}
 		}
-		if c.IsCreation() {
+		c.Autoscaler.Namespace = c.Ref.Namespace
+		switch {
+		case c.IsRemovedLast():
 			created = append(created, c)
-		} else {
+		case c.IsCreation():
+			first = append(first, c)
+		default:
 			existing = append(existing, c)
 		}
 	}
@@ -64,11 +78,13 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 	slices.SortStableFunc(existing, byRank)
 	slices.SortStableFunc(created, byRank)
 	slices.Reverse(created)
-	return append(existing, created...)
+	return slices.Concat(first, existing, created)
 }
 
 func (c Change) rank() int {
 	switch {
+	case c.Intercepts():
+		return -1
 	case c.Ref.HasKind("pod"):
 		return 2
 	case c.RunsPods():
@@ -97,16 +113,12 @@ func (c Change) IsAlwaysKept() bool {
 	return c.isUncertain || c.IsCreation() && (holdsData(c.Ref) || c.Ref.HasKind("job"))
 }
 
-// PinnedKind returns the kind with the API version in which the rollout left the object, if live has another version.
-// The caller must then read the object again with that kind, because different versions cannot be compared.
-func (c Change) PinnedKind(live plan.Object) (kind string, differs bool) {
-	stored := c.after
-	if stored == nil {
-		stored = c.before
+// Stored returns a stored version of the object, or nil. Decide needs the live object in the same API version.
+func (c Change) Stored() plan.Object {
+	if c.after != nil {
+		return c.after
 	}
-	group, version, hasGroup := strings.Cut(stored.StringField("apiVersion"), "/")
-	return stored.StringField("kind") + "." + version + "." + group,
-		hasGroup && live != nil && live.StringField("apiVersion") != stored.StringField("apiVersion")
+	return c.before
 }
 
 // Action is the write that restores an object.
@@ -131,8 +143,6 @@ type Decision struct {
 	State      ObjectState
 	Reason     string
 	ReasonCode reasoncode.Code
-	// Unedited is the object as the rollout left it. It is set only if the object is skipped because of an edit.
-	Unedited plan.Object
 	// IsUnverified is the value for ObjectResult.IsUnverified.
 	IsUnverified bool
 	// NeedsDeploy is the value for ObjectResult.NeedsDeploy.
@@ -191,15 +201,18 @@ func (c Change) Decide(live plan.Object, interrupted bool) Decision {
 	case live == nil || isTerminating(live):
 		return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
 			Reason: "it was deleted after the rollout"}
-	case uidOf(live) != uidOf(c.after) && !hasSameContent(c.after, live):
-		// The UID alone does not decide, because the rollback of a later rollout may have created the object again.
-		return c.skipEdited()
+	case live.VersionedKind() != c.before.VersionedKind() || live.VersionedKind() != c.after.VersionedKind():
+		return Decision{State: Failed, ReasonCode: reasoncode.NotRestorable,
+			Reason: "its previous state is in " + c.before.StringField("apiVersion") + ", and cannot be converted"}
 	}
+	// The UID does not decide, because the rollback of a later rollout may have created the object again.
 	return c.decideUpdated(live)
 }
 
-func (c Change) skipEdited() Decision {
-	return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonChanged, Unedited: c.after}
+// skipEdited returns the decision for an edited object. edits is empty if someone has replaced the whole object.
+func skipEdited(edits string) Decision {
+	return Decision{State: Skipped, ReasonCode: reasoncode.ConcurrentChange,
+		Reason: reasonChanged + ": " + cmp.Or(edits, "it was created again")}
 }
 
 // decideCreated decides about an object that the rollout created.
@@ -215,8 +228,8 @@ func (c Change) decideCreated(live plan.Object) Decision {
 		return Decision{State: Removed, ReasonCode: reasoncode.Terminating, Reason: "it is still terminating"}
 	case holdsData(c.Ref):
 		return Decision{State: Kept, ReasonCode: reasoncode.HoldsData, Reason: "it can hold data"}
-	case uidOf(live) != uidOf(c.after) || !hasSameContent(c.after, live):
-		return c.skipEdited()
+	case uidOf(live) != uidOf(c.after) || c.findEdits(live) != "":
+		return skipEdited(c.findEdits(live))
 	case c.wasCreated != nil && !*c.wasCreated:
 		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
 	}
@@ -253,8 +266,10 @@ func (c Change) decideDeleted(live plan.Object, interrupted bool) Decision {
 	case !isRolloutsObject && interrupted && hasSameContent(withLastApplied(c.before, nil), live):
 		// An earlier attempt created the object, but did not restore the annotation.
 		return Decision{Action: Update, State: Restored, Target: withLastApplied(live, c.before)}
-	case !isRolloutsObject || !hasSameContent(c.after, live):
-		return c.skipEdited()
+	case !isRolloutsObject:
+		return skipEdited("")
+	case c.findEdits(live) != "":
+		return skipEdited(c.findEdits(live))
 	case c.wasCreated != nil && !*c.wasCreated:
 		return Decision{State: Failed, ReasonCode: reasoncode.ConcurrentChange, Reason: reasonForeign}
 	}
@@ -275,17 +290,20 @@ func (c Change) decideCreation(action Action) Decision {
 // decideUpdated decides about an object that the rollout changed in place.
 func (c Change) decideUpdated(live plan.Object) Decision {
 	before, after, current := restorableFields(c.before), restorableFields(c.after), restorableFields(live)
-	target, conflict := revert(before, after, current, "")
+	target, conflicts := diff.Revert(c.manifest(), before, after, live)
+	target = restorableFields(target)
 	d := Decision{Action: Update, State: Restored, Target: target}
 	wanted, had := replicasOf(before), replicasOf(current)
 	scaledByOthers := wanted != replicasOf(after) && wanted != replicasOf(target)
 	switch {
-	case conflict || scaledByOthers && c.Intent.OnlyScales():
-		return c.skipEdited()
+	case !conflicts.IsEmpty():
+		return skipEdited(conflicts.Summary())
+	case scaledByOthers && c.Intent.OnlyScales():
+		return skipEdited("replicas")
 	case equal(map[string]any(target), map[string]any(current)):
 		d.Action = NoAction
-	case !c.Intent.OnlyScales() && !c.Intent.IsTrafficPatch && hasNewerContent(c.Ref, before, target):
-		return c.skipEdited()
+	case !c.Intent.OnlyScales() && !c.Intent.Restarts && !c.Intent.IsTrafficPatch && c.findEdits(live) != "":
+		return skipEdited(c.findEdits(live)) // Restoring the rest would produce a version that nobody has deployed.
 	case replicasOf(target) < had && (deletesClaims(live, "whenScaled") || deletesClaims(target, "whenScaled")):
 		d.Target, d.State, d.NeedsDeploy = target.WithReplicas(had), Failed, true
 		d.ReasonCode = reasoncode.HoldsData

@@ -1,15 +1,14 @@
 // Package rollback decides how the objects that a rollout changed in one member return to their previous state. It is
-// pure: it has no clock, network or goroutine. Package group reads the objects and sends the operations.
+// pure: it has no clock, network or goroutine. Package restore reads the objects and sends the operations.
 //
 // A decision compares three versions of an object: before the rollout ([Entry]), as the rollout left it ([Outcome]),
 // and live. Read snapshot.go, decide.go, compare.go, infer.go, operation.go, origin.go, cascade.go, dependents.go,
-// statefulset.go, report.go and advice.go in that order.
+// order.go, statefulset.go, report.go and advice.go in that order.
 //
 // Invariants:
 //   - Only fields that the rollout changed are written, and only while they still have the rollout's values.
-//   - An object with a newer change is left as it is. A change of its status, its finalizers, or labels and annotations
-//     that the rollout did not touch is not a newer change. Neither is a change of its replicas, unless the rollout
-//     only scaled the object.
+//   - An edited object (diff.Edits) is left as it is. A change of its replicas is an edit only if the rollout did
+//     nothing but scale the object.
 //   - Every update and every delete has the UID and the resourceVersion of the live object as preconditions.
 //   - An object is kept unless the rollout is shown to have created it, and the effects of deleting it are known.
 //   - No delete propagates. Each dependent is checked, deleted and reported on its own ([Cascade]).

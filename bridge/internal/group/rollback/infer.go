@@ -7,6 +7,7 @@ import (
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 )
 
@@ -49,7 +50,7 @@ func (c Change) inferAfter(live plan.Object) (after plan.Object, ok bool) {
 // inferApplied infers the result of an apply, a create or a replace.
 func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 	manifest := decode(c.Intent.Manifest)
-	if live.LastApplied() != nil && !live.HasContent(manifest) {
+	if live.LastApplied() != nil && !diff.HasContent(live, manifest) {
 		return nil, false
 	}
 	for name, value := range manifest.NestedObject("stringData") { // The API server moves these values to data.
@@ -59,8 +60,8 @@ func (c Change) inferApplied(live plan.Object) (plan.Object, bool) {
 	}
 	// The dry run's hash is exact for a controller, whose manifest may spell quantities differently than the cluster.
 	exact := c.Ref.IsController() && c.Intent.ExpectedHash != ""
-	if exact && live.Fingerprint().ContentHash != c.Intent.ExpectedHash ||
-		!exact && !contains(live.ComparableContent(), withField(manifest, nil, "apiVersion").ComparableContent()) {
+	if exact && !live.Fingerprint().HasSameVersion(plan.Fingerprint{ContentHash: c.Intent.ExpectedHash}) ||
+		!exact && !diff.CompareWithManifest(live, manifest.ComparableContent()).IsEmpty() {
 		return nil, false
 	}
 	if uidOf(c.before) != uidOf(live) {
@@ -96,8 +97,7 @@ func (c Change) inferPatched(live plan.Object) (plan.Object, bool) {
 	default:
 		// Merging a strategic patch needs the kind's schema, so check that the live object has the patch's fields.
 		fields := decode(patch)
-		return takeFields(c.before, live, fields), fields != nil &&
-			contains(map[string]any(live), map[string]any(fields))
+		return takeFields(c.before, live, fields), fields != nil && diff.CompareWithManifest(live, fields).IsEmpty()
 	}
 	return decode(content), err == nil
 }

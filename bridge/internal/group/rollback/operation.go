@@ -3,6 +3,7 @@ package rollback
 import (
 	"encoding/json"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -54,7 +55,7 @@ func (c Change) PatchOperation(live, target plan.Object) *linkv1.Operation {
 		return nil
 	}
 	return &linkv1.Operation{Operation: &linkv1.Operation_Patch{Patch: &linkv1.Patch{
-		Kind: c.Ref.Kind, Namespace: c.Ref.Namespace, Name: c.Ref.Name, Type: "merge",
+		Kind: live.VersionedKind(), Namespace: c.Ref.Namespace, Name: c.Ref.Name, Type: "merge",
 		Patch: encode(withPreconditions(patch, live)), FieldManager: c.fieldManager(),
 	}}}
 }
@@ -75,8 +76,9 @@ func (d Decision) FollowUpTarget(written, current plan.Object) (plan.Object, boo
 	if d.Action != Update {
 		wanted = withLastApplied(written, d.Target)
 	}
-	target, conflict := revert(restorableFields(wanted), restorableFields(written), restorableFields(current), "")
-	return target, !conflict && uidOf(written) == uidOf(current)
+	target, conflicts := diff.Revert(nil, restorableFields(wanted), restorableFields(written),
+		withoutRebuiltAnnotation(current))
+	return target, conflicts.IsEmpty() && uidOf(written) == uidOf(current)
 }
 
 // Identity identifies one version of an object.

@@ -35,6 +35,9 @@ func (c Change) reasonNotToDelete(live plan.Object) string {
 	switch {
 	case deletesClaims(live, "whenDeleted") || hasEphemeralClaims(live):
 		return reasonClaims
+	case len(live.NestedObject("data")) > len(c.after.NestedObject("data")) ||
+		len(live.NestedObject("binaryData")) > len(c.after.NestedObject("binaryData")):
+		return "someone else has added data to it"
 	case hasUnknownFinalizers(live):
 		return reasonFinalizers
 	case !hasKnownDeletionEffects(live.Ref()):

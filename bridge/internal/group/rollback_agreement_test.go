@@ -1,0 +1,141 @@
+package group
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
+	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
+)
+
+// This file tests that routine writes stop neither a rollout nor a rollback, and that a rollback changes a cluster as
+// a whole.
+
+func mergePatchCommand(object, patch string) command {
+	return inNamespace("patch " + object + " --type merge --patch " + patch)
+}
+
+func restartWeb() command { return inNamespace("rollout restart deployment/web") }
+
+func TestRollBack_IgnoresRoutineWrites(t *testing.T) {
+	runWithAutoRollback(t, "a direct restart", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		w.kubectl("shop-01", restartWeb())
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		w.expect(t, webKey, "1 1 1", imageField)
+	})
+	runWithAutoRollback(t, "a restart stage", func(t *testing.T, w *fixture) {
+		desired, release := fmt.Sprint(w.desired), deployStage(applyWeb("2"))
+		w.mustRollOut(t, release)
+		w.mustRollOut(t, newStage("RollingRestart", restartWeb()))
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: release.id}), "rolled back 3 of 3")
+		w.expect(t, webKey, "1 1 1", imageField)
+		expectText(t, fmt.Sprint(w.desired), desired)
+	})
+	for operation, c := range map[string]struct {
+		command  command
+		replicas string
+	}{
+		"Scale":          {inNamespace("scale deployment/web --replicas=5"), "5 5 5"},
+		"RollingRestart": {restartWeb(), "2 2 2"},
+	} {
+		runWithAutoRollback(t, operation+" while the canary fails", func(t *testing.T, w *fixture) {
+			failing := w.start(t, deployStage(applyWeb(crashingImage)))
+			expectText(t, w.rollOut(t, newStage(operation, c.command)), "")
+			expectText(t, <-failing, "rolled back 1 of 1")
+			w.expect(t, webKey, "1 1 1", imageField)
+			w.expect(t, webKey, c.replicas, replicasField)
+		})
+	}
+}
+
+func TestRollout_IgnoresOnlyRoutineWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		write command
+		want  string
+	}{
+		"restart": {restartWeb(), ""},
+		"a key from a controller": {mergePatchCommand("configmap/settings", `{"data":{"b":"1"},"metadata":`+
+			`{"managedFields":[{"manager":"injector","fieldsV1":{"f:data":{"f:b":{}}}}]}}`), ""},
+		"a key from a person": {mergePatchCommand("configmap/settings", `{"data":{"b":"1"},"metadata":`+
+			`{"managedFields":[{"manager":"kubectl-edit","fieldsV1":{"f:data":{"f:b":{}}}}]}}`), "no longer has"},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployVersion("1"))
+			w.specs[0].Waves = []groupspec.Wave{{Accounts: 1, Soak: time.Minute}}
+			ended := w.start(t, deployVersion("2"))
+			w.kubectl("*", c.write)
+			expectText(t, <-ended, c.want)
+		})
+	}
+}
+
+func TestRollBack_RestoresFormerMember(t *testing.T) {
+	runWithAutoRollback(t, "excluded", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		w.specs[0].Except = []string{"shop-02"}
+		limited := restore.RollbackOptions{CanManage: func(account string) bool { return account != "shop-02" }}
+		expectText(t, w.rollBack(t, limited), `"shop-02", which you may not manage`, "nothing was changed")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+		w.expect(t, webKey, "1 1 1", imageField)
+	})
+}
+
+func TestRollBack_ChangesNothingInBlockedCluster(t *testing.T) {
+	expectBlocked := func(t *testing.T, w *fixture, reason string) {
+		t.Helper()
+		before, desired := w.dump(), fmt.Sprint(w.desired)
+		for _, dryRun := range []bool{true, false} {
+			expectText(t, w.rollBack(t, restore.RollbackOptions{DryRun: dryRun}), "0 of 3", reason)
+			expectText(t, fmt.Sprint(w.desired), desired)
+			w.expectDump(t, before)
+		}
+	}
+	runWithAutoRollback(t, "the last resource was edited", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(workload("Service", "web", "2")), applyWeb("2")))
+		w.kubectl("*", applyCommand(workload("Service", "web", "3")))
+		expectBlocked(t, w, "service web (it was changed after the rollout")
+	})
+	runWithFixture(t, "a policy rejects the previous image", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployVersion("1"))
+		w.mustRollOut(t, deployVersion("2"))
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			if cmp.Or(op.GetRehearsal().GetOperation(), op).GetPatch().GetName() == "web" {
+				return serverError("Forbidden", "unsigned image"), "", nil
+			}
+			return nil, "", nil
+		}
+		expectBlocked(t, w, "unsigned image")
+	})
+	runWithFixture(t, "the previous configuration is gone", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(strings.Replace(workload("Deployment", "web", "1"), `"image"`,
+			`"spec":{"volumes":[{"name":"a","configMap":{"name":"flags-v001"}}]},"image"`, 1))))
+		w.mustRollOut(t, deployStage(applyWeb("2")))
+		expectBlocked(t, w, "needs configMap flags-v001")
+	})
+	runWithFixture(t, "an operator has registered a webhook", func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyCommand(workload("Service", "web", "1")), applyWeb("1")))
+		w.kubectl("*", applyCommand(`{"apiVersion":"admissionregistration.k8s.io/v1",`+
+			`"kind":"ValidatingWebhookConfiguration","metadata":{"name":"guard"},`+
+			`"webhooks":[{"clientConfig":{"service":{"namespace":"n","name":"web"}}}]}`))
+		expectBlocked(t, w, "validatingWebhookConfiguration guard calls it")
+	})
+}
+
+func TestRollBack_RestoresReplicasOfRemovedAutoscaler(t *testing.T) {
+	for _, image := range []string{"1", "2"} {
+		runWithAutoRollback(t, "image "+image, func(t *testing.T, w *fixture) {
+			before := w.dump()
+			w.mustRollOut(t, deployStage(applyWeb(image), applyCommand(`{"apiVersion":"autoscaling/v2",`+
+				`"kind":"HorizontalPodAutoscaler","metadata":{"name":"web","namespace":"n"},`+
+				`"spec":{"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"web"}}}`)))
+			w.kubectl("*", inNamespace("scale deployment/web --replicas=1"))
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 3 of 3")
+			w.expectDump(t, before)
+		})
+	}
+}
