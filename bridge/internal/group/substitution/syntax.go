@@ -23,9 +23,11 @@ const (
 )
 
 var (
-	// markerPattern matches the start of a placeholder, of a misspelled placeholder, or of an escape sequence.
-	markerPattern = regexp.MustCompile(
-		`\(\(!* *(?i:fairlead|(?:` + misspellingsPattern("fairlead") + `)\.(?:account\b|labels\.|values\.))`)
+	// markerPattern matches the start of an escape sequence, of a placeholder, or of a placeholder with a misspelled
+	// separator or prefix. It does not match other identifiers, such as the metric fairlead_accounts.
+	markerPattern = regexp.MustCompile(`\(\((?i:!+ *fairlead|` +
+		` *fairlead(?: *[.)]|.?(?:account *[|)]|(?:labels|values)[.:/]))|` +
+		`!* *(?:` + misspellingsPattern("fairlead") + `)\.(?:account\b|labels\.|values\.))`)
 	// placeholderPattern matches a valid placeholder at the start of a string.
 	placeholderPattern = regexp.MustCompile(
 		`^\(\(fairlead\.(account|labels\.[\w./:-]{1,63}|values\.[A-Za-z][\w-]{0,62})(\|string)?\)\)`)

@@ -86,6 +86,9 @@ func TestRender_ReplacesPlaceholders(t *testing.T) {
 		"-n=((fairlead.values.replicas))":                     `"-n=2"`,
 		"((fairlead.values.debug))((fairlead.values.size))":   `"trueXL"`,
 		"(((fairlead.account))) ((other)) ${a} {{b}}":         `"(shop-1) ((other)) ${a} {{b}}"`,
+		"max((fairlead_accounts)) ((fairlead.account))":       `"max((fairlead_accounts)) shop-1"`,
+		"$((FAIRLEAD_RETRIES + 1)) ((!fairlead_a))":           `"$((FAIRLEAD_RETRIES + 1)) ((fairlead_a))"`,
+		"((fairlead-ca)) ((fairlead:up)) ((!fairlead":         `"((fairlead-ca)) ((fairlead:up)) ((fairlead"`,
 		"((fairlead.values.nested))":                          `"((fairlead.account))"`,
 		"((fairlead.values.structure))":                       `"\"},\nb: {c"`,
 		"((!fairlead.account)) ((!!fairlead $((!fairlead+1))": `"((fairlead.account)) ((!fairlead $((fairlead+1))"`,
@@ -125,6 +128,8 @@ func TestTemplate_RejectsInvalidInput(t *testing.T) {
 		want string
 	}{
 		{widget("a: ((fairlead.value.x))"), `a: invalid placeholder "((fairlead.value.x))"; did you mean ((fairlead.values.x))?`},
+		{widget("a: ((fairlead_values.x))"), "invalid placeholder"},
+		{widget("a: ((fairlead-account))"), "invalid placeholder"},
 		{widget("a: ((farlead.values.x))"), "did you mean ((fairlead.values.x))?"},
 		{widget("a: ((fairlaed.account))"), "did you mean ((fairlead.account))?"},
 		{widget("a: ((fair-lead.labels.x))"), "did you mean ((fairlead.labels.x))?"},
