@@ -111,5 +111,5 @@ func failedStatus(format string, args ...any) Status {
 
 // formatReason formats a reason as one line of at most maxReasonLength characters.
 func formatReason(format string, args ...any) string {
-	return truncate.Text(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), maxReasonLength)
+	return truncate.Message(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "), maxReasonLength)
 }

@@ -20,6 +20,17 @@ func Text(text string, maxRunes int) string {
 	return string(runes[:maxRunes-1]) + "…"
 }
 
+// Message is like Text, but replaces the middle of the text. Use it for errors, which start with what failed and end
+// with the cause.
+func Message(text string, maxRunes int) string {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	if utf8.RuneCountInString(text) <= maxRunes {
+		return text
+	}
+	runes := []rune(text)
+	return string(runes[:maxRunes/2]) + "…" + string(runes[len(runes)-(maxRunes-1)/2:])
+}
+
 // Bytes truncates text to at most maxBytes without splitting a character. It replaces invalid UTF-8 as Text does.
 func Bytes(text string, maxBytes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))

@@ -28,3 +28,11 @@ func TestTruncate_KeepsWholeCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestMessage_KeepsBothEnds(t *testing.T) {
+	for limit, want := range map[int]string{1: "…", 2: "ä…", 4: "äb…ü", 5: "äb…eü", 6: "äbcdeü"} {
+		if got := truncate.Message("äbcdeü", limit); got != want {
+			t.Errorf("limit %d: got %q, want %q", limit, got, want)
+		}
+	}
+}

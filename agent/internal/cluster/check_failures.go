@@ -54,7 +54,7 @@ func (f *infoCollector) reportCheckFailure(w *activeWatch, err error) {
 			return
 		}
 		f.listFailures.failedChecks[w] = listFailure{kind: w.kind, namespace: w.namespace, cause: cause,
-			detail: truncate.Text(err.Error(), maxFailureDetailLength), isFailedCheck: true}
+			detail: truncate.Message(err.Error(), maxFailureDetailLength), isFailedCheck: true}
 	})
 }
 

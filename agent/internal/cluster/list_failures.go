@@ -99,7 +99,7 @@ func (s *listFailureSet) record(w *kindWatch, namespace string, cause failureCau
 	}
 	isNew = !known || f.cause != cause
 	if isNew || f.detail == "" {
-		f.cause, f.detail = cause, truncate.Text(err.Error(), maxFailureDetailLength)
+		f.cause, f.detail = cause, truncate.Message(err.Error(), maxFailureDetailLength)
 	}
 	if cause == causeForbidden || cause == causeOmitted {
 		f.detail = "" // The message only repeats the kind and the namespace. Equal reasons can be shown together.

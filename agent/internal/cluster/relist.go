@@ -142,7 +142,7 @@ func (c *Cluster) currentFailures(s *kindState) (failures []*linkv1.ListFailure,
 	if len(failures) == 0 && status.State != "live" && status.State != "listing" {
 		// Rejected credentials, for example, are recorded for the whole account instead of the kind.
 		return []*linkv1.ListFailure{{Type: string(status.Kind), ReasonCode: string(reasoncode.ListFailed),
-			Reason: truncate.Text(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}, true
+			Reason: truncate.Message(cmp.Or(status.Error, "the kind is not watched"), maxFailureDetailLength)}}, true
 	}
 	return failures, failsEverywhere
 }

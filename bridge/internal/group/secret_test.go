@@ -150,8 +150,8 @@ func TestRollout_OmitsEmbeddedSecretFromStatusInError(t *testing.T) {
 
 func TestRollout_OmitsSecretFromTruncatedStatus(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
-		// Package readiness truncates the condition to 400 characters, which is within the value.
-		message := strings.Repeat("x", 377) + " " + secretValue + " is too short"
+		// Package readiness keeps 200 characters at each end of the condition. Both cuts are within the value.
+		message := strings.Repeat("x", 178) + " " + secretValue + " and " + secretValue + " " + strings.Repeat("y", 192)
 		w.intercept = func(member string, op *linkv1.Operation) (outcome *linkv1.Outcome, output string, _ error) {
 			if op.GetGet() != nil {
 				w.withLock(func() { outcome, output = w.clusters[member].run(op) })
@@ -162,5 +162,8 @@ func TestRollout_OmitsSecretFromTruncatedStatus(t *testing.T) {
 			`"kind":"Secret","stringData":{"password":"`+secretValue+`"},"args"`, 1)
 		problem := w.rollOut(t, deployStage(applyCommand(annotated(manifest, readiness.WaitAnnotation, "true"))))
 		expectText(t, problem, "x (omitted)…")
+		if strings.Contains(problem, secretValue[len(secretValue)-6:]) {
+			t.Errorf("got %q, which has the end of the value", problem)
+		}
 	})
 }

@@ -117,7 +117,7 @@ func (t *Tracker) Record(r Result) {
 		added.outcome = Succeeded // An account that is limited to namespaces cannot list CRDs, and does not need to.
 	}
 	if added.outcome != Succeeded {
-		added.reason = truncate.Text(r.Reason, maxReasonRunes)
+		added.reason = truncate.Message(r.Reason, maxReasonRunes)
 		if added.severity() > t.results[r.Account].worst().severity() {
 			t.opts.Log.Warn("a poll of an account did not succeed", "account", r.Account, "outcome", r.Outcome,
 				"reason", added.reason)

@@ -93,5 +93,5 @@ func isStale(object, statusOrCondition map[string]any) bool {
 // oneLine converts text from a cluster to one line of at most maxLength characters without control characters.
 func oneLine(text string, maxLength int) string {
 	words := strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
-	return truncate.Text(strings.Join(words, " "), maxLength)
+	return truncate.Message(strings.Join(words, " "), maxLength)
 }

@@ -68,7 +68,7 @@ func (s *Store) PutOperations(ctx context.Context, list []Operation) error {
 				truncate.Text(o.User, 255), TruncateExecutionHeader(o.Execution), truncate.Text(o.Bridge, 190),
 				truncate.Text(o.Agent, 255), o.Age.Milliseconds(), toMilliseconds(o.Waited), toMilliseconds(o.Begun),
 				toMilliseconds(o.Ended), toMilliseconds(o.Duration),
-				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Text(o.Reason, 1024), o.Digest,
+				o.Server.Milliseconds(), truncate.Text(o.Outcome, 32), truncate.Message(o.Reason, 1024), o.Digest,
 				o.SecretFree, truncate.Text(o.AgentName, 255), truncate.Text(o.Application, 255),
 				truncate.Text(o.Group, 255))
 		}

@@ -119,7 +119,7 @@ func (s *Service) recordRejection(session, name string, revision uint64, code re
 		sent.resendAt = time.Now().Add(min(retryDelay(sent.rejectionCount), maxResendDelay))
 		sess.sentAssignments[name] = sent
 	}
-	s.recordAssignmentResult(sess, row, code, truncate.Text(problem, maxProblemLength))
+	s.recordAssignmentResult(sess, row, code, truncate.Message(problem, maxProblemLength))
 	s.triggerReconcile()
 }
 

@@ -438,7 +438,7 @@ func (s *Service) rejectionReason(row store.DynamicAccount) (code reasoncode.Cod
 		code = cmp.Or(code, legacy.ProblemCode(result.ErrorCode, result.ErrorMessage))
 		reason = appendReason(reason, agent.Name+": "+result.ErrorMessage)
 	}
-	return code, truncate.Text(reason, maxRejectionLength)
+	return code, truncate.Message(reason, maxRejectionLength)
 }
 
 const (

@@ -20,7 +20,7 @@ func listFailuresToProto(failures []*linkv1.ListFailure) (list []*adminv1.ListFa
 		list = append(list, &adminv1.ListFailure{
 			Kind:       truncate.Text(f.GetType(), maxListFailureLength),
 			Namespace:  truncate.Text(f.GetNamespace(), maxListFailureLength),
-			Reason:     truncate.Text(f.GetReason(), maxListFailureLength),
+			Reason:     truncate.Message(f.GetReason(), maxListFailureLength),
 			ReasonCode: string(reasoncode.Parse(f.GetReasonCode())),
 			Fix:        truncate.Text(f.GetFix(), maxListFailureLength),
 			Summarized: f.GetSummarized(),

@@ -93,7 +93,7 @@ func (a *Auditor) Record(ctx context.Context, c *AccessDecision, err error) {
 		Action:      truncate.Text(c.Action, 64),
 		Target:      truncate.Text(c.Target, maxTargetLength),
 		Detail:      truncate.Text(c.Detail, 2048),
-		Outcome:     truncate.Text(outcome, 1024),
+		Outcome:     truncate.Message(outcome, 1024),
 		OutcomeCode: code,
 		DryRun:      c.dryRun,
 		NoWait:      c.noWait,

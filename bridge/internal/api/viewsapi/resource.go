@@ -59,7 +59,7 @@ func (v *ApplicationsHandler) GetResource(ctx context.Context,
 	response.Dependents, response.TotalDependents = matchesToProto(assessed.Dependents(key, maxDependents))
 	for _, c := range manifest.Status.Conditions {
 		response.Conditions = append(response.Conditions, &adminv1.ResourceCondition{Type: c.Type, Status: c.Status,
-			Reason: c.Reason, Message: truncate.Text(c.Message, maxMessageLength),
+			Reason: c.Reason, Message: truncate.Message(c.Message, maxMessageLength),
 			Changed: timeToProto(c.LastTransitionTime)})
 	}
 	return connect.NewResponse(response), nil

@@ -58,7 +58,7 @@ func RequestJSON(ctx context.Context, client *http.Client, method, url string, r
 	if json.Unmarshal(body, &details) != nil || details.Message == "" {
 		details.Message = string(body)
 	}
-	message := errors.New(truncate.Text(strings.Join(strings.Fields(details.Message), " "), 1000))
+	message := errors.New(truncate.Message(strings.Join(strings.Fields(details.Message), " "), 1000))
 	status := fmt.Errorf("HTTP status %d", response.StatusCode)
 	switch {
 	case response.StatusCode == http.StatusUnauthorized:

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
@@ -297,7 +298,8 @@ func (c *Checker) readObjectStatus(ctx context.Context, step plan.Step, afterVer
 	// The status of a custom resource and the causes of a workload can quote any part of the manifest.
 	mayQuoteSecret := step.MayTouchSecret && (!t.Ref.IsWorkload() || len(a.Outcome.GetCauses()) > 0)
 	if mayQuoteSecret && status.Reason != "" {
-		status.Reason = redact.Text(step.Op, status.Reason) // Redact first, because truncation can split a value.
+		// Drop the end of a truncated reason, because it can start within a value, which redaction does not recognize.
+		status.Reason = redact.Text(step.Op, strings.SplitAfter(status.Reason, "…")[0])
 	}
 	problem := HealthProblem(status, mayQuoteSecret).WithPrefix(t.Ref.String() + ": ")
 	problem.IsDegraded = status.IsDegraded
@@ -336,11 +338,11 @@ func (c *Checker) isRoutine(key string) bool {
 // HealthProblem returns the problem of an object that is not healthy. If mayQuoteSecret is true, the reason appears
 // only in Problem.Detail, which is not stored.
 func HealthProblem(status readiness.Assessment, mayQuoteSecret bool) rollout.Problem {
-	reason := truncate.Text(status.Reason, member.MaxReasonLength)
+	reason := truncate.Message(status.Reason, member.MaxReasonLength)
 	if mayQuoteSecret {
 		return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: redact.HealthMessage,
 			Summary: redact.HealthMessage, Detail: reason}
 	}
 	return rollout.Problem{ReasonCode: status.ReasonCode(), Reason: reason,
-		Summary: truncate.Text(status.Summary, member.MaxReasonLength)}
+		Summary: truncate.Message(status.Summary, member.MaxReasonLength)}
 }

@@ -127,7 +127,7 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 			}
 			// The error needs no redaction. Planning only reads, so its errors do not quote manifests.
 			r.Plans[p.GetMember()] = planset.MemberPlan{
-				Problem: rollout.Problemf(code, "%s", truncate.Text(p.GetError(), member.MaxReasonLength)),
+				Problem: rollout.Problemf(code, "%s", truncate.Message(p.GetError(), member.MaxReasonLength)),
 			}
 			continue
 		}

@@ -86,7 +86,7 @@ func (c *Collector) Add(account string, ref plan.Ref, r Result) {
 		kept = 0
 	}
 	r.Changes, r.OmittedChanges = slices.Clone(r.Changes[:kept]), len(r.Changes)-kept
-	r.Note = Sanitize(truncate.Text(r.Note, maxNoteLength))
+	r.Note = Sanitize(truncate.Message(r.Note, maxNoteLength))
 	c.collectedBytes += c.resources[ref].add(r, account)
 }
 
@@ -94,8 +94,8 @@ func (c *Collector) Add(account string, ref plan.Ref, r Result) {
 func (c *Collector) AddNotCompared(account string, code reasoncode.Code, reason string) {
 	c.addAccount(account)
 	c.incomplete = true
-	c.notCompared.add(Result{Action: Unknown, ReasonCode: code, Note: Sanitize(truncate.Text(reason, maxNoteLength))},
-		account)
+	note := Sanitize(truncate.Message(reason, maxNoteLength))
+	c.notCompared.add(Result{Action: Unknown, ReasonCode: code, Note: note}, account)
 }
 
 // HasAccount reports whether anything was recorded for an account.
