@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
@@ -234,6 +235,13 @@ func (b *fakeBridge) PipelineRollouts(ctx context.Context, group, pipeline strin
 func (b *fakeBridge) RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error) {
 	list, err := b.rowsWithDetail(ctx, "Object", func(r *journalRow) bool {
 		return (group == "" || r.Group == group) && slices.Contains(r.objects, object)
+	})
+	return list[:min(limit, len(list))], err
+}
+
+func (b *fakeBridge) LegacyRollouts(ctx context.Context, name string, limit int) ([]store.Rollout, error) {
+	list, err := b.rows(ctx, "Legacy", func(r *journalRow) bool {
+		return r.EncryptedDetail == nil && strings.HasSuffix(r.Target, " "+name)
 	})
 	return list[:min(limit, len(list))], err
 }

@@ -37,6 +37,7 @@ type contractStore interface {
 	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
 	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
 	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
+	LegacyRollouts(ctx context.Context, name string, limit int) ([]store.Rollout, error)
 	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	ConcurrentRolloutsPage(ctx context.Context, objects []string, window time.Duration, afterID string,
 		limit int) ([]store.Rollout, error)

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/backoff"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -35,16 +33,14 @@ type applier struct {
 func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
 	account, p, detail := a.Member, ap.Plans[a.Member], ap.memberDetail(a.Member)
 	defer ap.setMemberDetail(account, detail)
-	if detail.AppliedByEarlierAttempt {
-		return rollout.Result{Code: rollout.Success}
+	if r := ap.admitMember(ctx, account); r.Code != rollout.Success {
+		return r
 	}
 	if p.PlanningFailed() {
 		return rollout.Result{Problem: p.Problem, NothingChanged: true}
 	}
-	// The member's restrictions and permissions may have changed since the dry run.
-	if err := cmp.Or(reasoncode.OutOfScope.Wrap(ap.Directory.ValidateScope(ctx, account, p.Plan)),
-		reasoncode.PermissionDenied.Wrap(ap.Directory.Authorize(ctx, registry.ActionWrite, account))); err != nil {
-		return rollout.Result{Problem: rollout.ProblemOf(err), NothingChanged: true}
+	if r := ap.verifyInheritedChange(ctx, account, detail); detail.AppliedByEarlierAttempt {
+		return r
 	}
 	hasLedger := a.Resumed && ap.waitForOriginalAgent(ctx, account, detail)
 	recorder := ap.newStateRecorder(ap.client, account, a.Resumed)
@@ -57,6 +53,9 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 	}
 	if !mayChange() {
 		return rollout.Result{Code: rollout.Deferred}
+	}
+	if r := ap.admitMember(ctx, account); r.Code != rollout.Success { // The reads may have waited for the agent.
+		return r
 	}
 	defer recorder.StoreOutcomes(ctx, detail)
 	detail.PlanDigest = p.Digest

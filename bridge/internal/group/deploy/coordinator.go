@@ -60,31 +60,65 @@ func (c *coordinator) run(ctx context.Context, existing *journal.Record) (execut
 // start runs a new rollout. It returns an error if the journal is unavailable, or if the rollout was suspended and can
 // be resumed.
 func (c *coordinator) start(ctx context.Context) (executionResult, error) {
-	history := &historyLookup{execution: c.execution}
-	if replan, err := history.loadHistory(ctx); err != nil || replan {
-		return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
-	}
-	c.preflight.previousAttempt = history.previousAttempt
-	members, notes, err := c.selectMembers(ctx, history)
+	// A step that depends on the object's history must wait for older rollouts before it reads that history. Any other
+	// rollout stops them with its first journal write.
+	order := sequencer{c.execution}
+	older, err := order.findHistoryWriters(ctx)
 	if err != nil {
 		return executionResult{}, err
 	}
-	if len(members) == 0 {
+	m, notes, err := c.prepareMachine(ctx)
+	mustStopOlder := len(older) > 0
+	if mustStopOlder && m != nil {
+		mustStopOlder, err = c.runPreflight(ctx, m)
+	}
+	switch {
+	case err != nil:
+		return executionResult{}, err
+	case mustStopOlder:
+		if err := order.stopHistoryWriters(ctx); err != nil || c.ReplanEachWave {
+			return executionResult{replanRequest: &rollout.Replan{Wave: 1, Members: c.Members}}, err
+		}
+		// Discard the preflight, because the older rollouts may have changed more members since.
+		fresh := c.deployer.newCoordinator(ctx, c.rolloutRequest)
+		fresh.lease, fresh.saver.inJournal = c.lease, c.saver.inJournal
+		*c = *fresh
+		return c.start(ctx)
+	case m == nil:
 		return executionResult{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
 	}
 	for _, note := range notes {
 		c.reportProgressLine(note)
+	}
+	return c.runToEnd(ctx, m)
+}
+
+// prepareMachine returns the machine of a new rollout, and informational messages for the caller. The machine has the
+// result of every admission check except the dry run. It is nil if the rollout has nothing to do.
+func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, notes []string, err error) {
+	history := &historyLookup{execution: c.execution, candidates: c.Members}
+	if err := history.loadHistory(ctx); err != nil {
+		return nil, nil, err
+	}
+	c.preflight.earlierAttempts = history.earlierAttempts
+	members, notes, err := c.selectMembers(ctx, history)
+	// An undo without members still needs admission, because it stops a deploy that has not changed a member yet.
+	if err != nil || len(members) == 0 && !c.IsUndo() {
+		return nil, notes, err
+	}
+	problem, err := c.admitRollout(ctx, nil)
+	if err != nil || len(members) == 0 && problem.ReasonCode == "" {
+		return nil, notes, err
 	}
 	// Record the objects that the rollout changes (its claims) now, so that the journal lists them even if the rollout
 	// is rejected before its dry run.
 	for _, account := range members {
 		c.recordClaims(account.Name, c.memberDetail(account.Name))
 	}
-	m := c.newMachine(ctx, members)
-	if reason := c.Guard.StopReason(ctx, c.Spec.Name, nil, true); reason.ReasonCode != "" {
-		m.Stop(reason)
+	if m = c.newMachine(ctx, members); problem.ReasonCode != "" {
+		m.Reject(problem)
 	}
-	return c.runToEnd(ctx, m)
+	return m, notes, nil
 }
 
 // runToEnd runs the state machine, and then the automatic rollback if the rollout has stopped.
@@ -100,7 +134,7 @@ func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executi
 // returns no members if there is nothing to do.
 func (c *coordinator) selectMembers(ctx context.Context,
 	history *historyLookup) (members []rollout.Member, notes []string, err error) {
-	candidates := c.Members
+	candidates := history.candidates
 	if history.undoableChanges != nil {
 		if candidates, err = history.membersToUndo(ctx, c.client, c.preflight.agentDeadline); err != nil {
 			return nil, nil, err
@@ -114,7 +148,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", c.Spec.Name,
 			c.target, note))
 	}
-	active, idle, outOfScope := 0, 0, c.scopeViolations(ctx)
+	active, idle := 0, 0
 	for _, name := range candidates {
 		p := c.Plans[name]
 		if !p.PlanningFailed() && len(p.Steps) == 0 {
@@ -125,8 +159,15 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			active++
 		}
 		account := rollout.Member{Name: name, Phase: rollout.Pending}
-		if err := outOfScope[name]; err != nil {
-			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.OutOfScope, "%s", err)
+		switch r, changes := c.admitMember(ctx, name), history.undoableChanges[name]; {
+		case r.Code == rollout.Skip:
+			account.Phase, account.Problem = rollout.Skipped, r.Problem
+		case r.Code != rollout.Success:
+			account.Phase, account.Problem = rollout.Failed, r.Problem
+		case len(changes) > 0 && changes[0].IsUncertain:
+			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.OutcomeUnknown,
+				"an older bridge did not record whether its last rollout changed %s; deploy the previous version instead",
+				changes[0].Ref)
 		}
 		members = append(members, account)
 	}
@@ -140,20 +181,6 @@ func (c *coordinator) selectMembers(ctx context.Context,
 		})
 	}
 	return members, notes, nil
-}
-
-// scopeViolations returns an error for each member whose namespace or kind restrictions do not allow its plan. It also
-// checks disconnected members.
-func (c *coordinator) scopeViolations(ctx context.Context) map[string]error {
-	rejected := map[string]error{}
-	for _, account := range c.Members {
-		if p := c.Plans[account]; !p.PlanningFailed() {
-			if err := c.Directory.ValidateScope(ctx, account, p.Plan); err != nil {
-				rejected[account] = err
-			}
-		}
-	}
-	return rejected
 }
 
 // resume continues a rollout from the journal, or returns its result if it has ended.

@@ -1,8 +1,6 @@
 package deploy
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -51,21 +49,4 @@ func New(opts Options, metrics prometheus.Registerer) *Deployer {
 	})
 	metrics.MustRegister(d.soakFailures)
 	return d
-}
-
-// authorizeRollout checks the caller before a rollout has any effect, including on other rollouts. A rollout that has
-// started must be able to stop and roll back, so it only waits for unknown roles here. Each Apply checks its member.
-func (d *Deployer) authorizeRollout(ctx context.Context, members []string, existing *journal.Record) error {
-	if existing == nil {
-		return d.Directory.Authorize(ctx, registry.ActionWrite, members...)
-	}
-	if !existing.IsUnfinished() {
-		return nil
-	}
-	for _, m := range existing.State.Members {
-		if err := d.Directory.Authorize(ctx, registry.ActionWrite, m.Name); errors.Is(err, registry.ErrRolesUnknown) {
-			return err
-		}
-	}
-	return nil
 }

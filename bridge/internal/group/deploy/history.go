@@ -8,93 +8,56 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
-	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 )
 
 // This file handles the two changes that depend on earlier rollouts of the same object: an undo, and the retry of a
 // change that must not be applied twice.
 
-// retryDetectionPeriod is how long after an unsuccessful rollout the same change counts as a retry of that rollout.
-const retryDetectionPeriod = time.Hour
-
 // historyLookup finds what the earlier rollouts of an object mean for a new rollout.
 type historyLookup struct {
 	*execution
 
-	// previousAttempt is the earlier rollout that this rollout retries, or nil.
-	previousAttempt *journal.Record
+	earlierAttempts map[string]earlierAttempt
+	// candidates are the members that may take part.
+	candidates []string
 	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
 	// in this map. If the map is nil, an undo rolls back all members.
-	undoableChanges map[string][]journal.TrackedObject
+	undoableChanges map[string][]journal.UndoableChange
 }
 
 // nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
-func (h *historyLookup) nonIdempotentStep() (plan.Step, bool) {
-	for _, name := range h.Members {
-		if p := h.Plans[name]; !p.PlanningFailed() && len(p.Steps) > 0 {
+func (e *execution) nonIdempotentStep() (plan.Step, bool) {
+	for _, name := range e.Members {
+		if p := e.Plans[name]; !p.PlanningFailed() && len(p.Steps) > 0 {
 			step := p.Steps[0]
 			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !h.isSync
+			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.isSync
 		}
 	}
 	return plan.Step{}, false
 }
 
-// loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes. For a retry, it sets
-// previousAttempt. For an undo, it sets journal.UndoableChanges. It reports whether the plans must be computed again,
-// which is the case if an older rollout was still changing members.
-func (h *historyLookup) loadHistory(ctx context.Context) (replan bool, err error) {
+// loadHistory looks up the earlier rollouts of the object that a non-idempotent step changes.
+func (h *historyLookup) loadHistory(ctx context.Context) error {
 	step, found := h.nonIdempotentStep()
 	if !found {
-		return false, nil
+		return nil
 	}
-	order := sequencer{h.execution}
-	if waited, err := order.stopOlderRolloutsAndWait(ctx, step.Ref.Key()); err != nil || waited && h.ReplanEachWave {
-		return true, err
-	}
-	history, err := h.Journal.ObjectHistory(ctx, h.Spec.Name, h.Members, step.Ref.Key())
+	history, err := h.Journal.ObjectHistory(ctx, h.Spec.Name, h.Members, step.Ref)
 	if err != nil {
-		return false, err
+		return err
 	}
-	isUndo := step.Op.GetRolloutUndo() != nil
-	// Skip rejected attempts of the same verb. They changed nothing, so the retry continues the attempt before them.
-	last := slices.IndexFunc(history, func(r *journal.Record) bool {
-		return r.State.Outcome != rollout.Rejected || r.Row.Verb != h.verb
-	})
-	switch {
-	case last >= 0 && h.isRetryOf(history[last]):
-		h.previousAttempt = history[last]
-		if h.detail.IsPartialUndo = h.previousAttempt.Detail.IsPartialUndo; h.detail.IsPartialUndo {
-			h.Members = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
-				return h.previousAttempt.Detail.Members[name] == nil
-			})
-		}
-	case isUndo:
-		h.undoableChanges = journal.UndoableChanges(history, h.Members, step.Ref.Key())
+	switch latest := h.findEarlierAttempts(history, step); {
+	case latest != nil && latest.Detail.IsPartialUndo:
+		h.detail.IsPartialUndo = true
+		h.candidates = slices.DeleteFunc(slices.Clone(h.Members), func(name string) bool {
+			return latest.Detail.Members[name] == nil
+		})
+	case latest == nil && step.Op.GetRolloutUndo() != nil:
+		h.undoableChanges = journal.UndoableChanges(history, h.Members, step.Ref)
 		h.detail.IsPartialUndo = h.undoableChanges != nil
 	}
-	return false, nil
-}
-
-// isRetryOf reports whether this rollout repeats a recent rollout that did not succeed. It compares the plans of the
-// members that the earlier rollout did not change, because a member that was already rolled back gets a different plan.
-// If all members were changed, it compares all plans.
-func (h *historyLookup) isRetryOf(previous *journal.Record) bool {
-	if previous.State.Outcome.Succeeded() || previous.Row.Age > retryDetectionPeriod || previous.Row.Verb != h.verb {
-		return false
-	}
-	same := map[bool][]bool{}
-	for _, m := range previous.State.Members {
-		if p, detail := h.Plans[m.Name], previous.Detail.Members[m.Name]; m.Wave > 0 && !p.PlanningFailed() &&
-			detail != nil {
-			same[m.Changed] = append(same[m.Changed], p.Digest == detail.PlanDigest)
-		}
-	}
-	deciding := same[false]
-	if len(deciding) == 0 {
-		deciding = same[true]
-	}
-	return len(deciding) > 0 && !slices.Contains(deciding, false)
+	return nil
 }
 
 // membersToUndo returns the members that still run a pod template from an incomplete rollout. A member that was already
@@ -109,10 +72,8 @@ func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client,
 			return
 		}
 		live, a := client.GetObjectWithRetry(ctx, agentDeadline, account, changes[0].Ref)
-		template := live.Fingerprint().PodTemplateHash
-		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(t journal.TrackedObject) bool {
-			return t.FingerprintAfter == nil && template != t.FingerprintBefore.PodTemplateHash ||
-				t.FingerprintAfter != nil && template == t.FingerprintAfter.PodTemplateHash
+		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
+			return c.MayHaveTemplate(live.Fingerprint().PodTemplateHash)
 		})
 	})
 	for i, account := range h.Members {

@@ -27,20 +27,16 @@ type sequencer struct{ *execution }
 
 // checkConcurrentRollouts looks for conflicts between this rollout, which must be in the journal, and other rollouts.
 // It returns either the reason why this rollout must stop, or the ID of an older rollout to wait for.
-func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.State) (superseded, blockedBy string,
-	err error) {
-	var members []string
-	for _, m := range state.Members {
-		if m.Wave > 0 {
-			members = append(members, m.Name)
-		}
-	}
+func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.State) (stop rollout.Problem,
+	blockedBy string, err error) {
+	members := state.ParticipantNames()
 	claims := s.claimedObjects()
 	rows, err := s.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(s.requestedAt))
 	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == s.id })
 	if err != nil || ownIndex < 0 { // A rollout that changes no named object is not in rows, and cannot conflict.
-		return "", "", err
+		return stop, "", err
 	}
+	var older []store.Rollout
 	for _, row := range rows {
 		if row.ID == s.id {
 			continue
@@ -50,23 +46,22 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, s.id)) > 0
 		switch {
 		case !conflicts:
-		case row.Verb == store.RollbackVerb && journal.IsRoutineVerb(s.verb): // They write different fields.
-		case s.isSync && row.State != journal.StateInterrupted:
-			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
+		case s.isSync && blocksSync(row):
+			return syncConflictProblem(row), "", nil
 		case newer && row.Verb != journal.SyncVerb &&
 			row.Verb != store.RollbackVerb: // These two never supersede a rollout.
-			return supersededReason(row), "", nil
-		default:
-			active, err := s.stopOlderRollout(ctx, row)
-			if err != nil {
-				return "", "", err
-			}
-			if active {
-				blockedBy = row.ID
-			}
+			return rollout.Problemf(reasoncode.Superseded, "%s", supersededReason(row)), "", nil
+		case mayChangeMembers(row):
+			older, blockedBy = append(older, row), row.ID
 		}
 	}
-	return "", blockedBy, nil
+	return stop, blockedBy, s.requestStops(ctx, older)
+}
+
+func blocksSync(row store.Rollout) bool { return row.State != journal.StateInterrupted }
+
+func syncConflictProblem(row store.Rollout) rollout.Problem {
+	return rollout.Problemf(reasoncode.Superseded, "%s changes the same resources", journal.Describe(row))
 }
 
 // findConflict reports whether another rollout conflicts with this rollout in any of its members. If so, it also
@@ -74,6 +69,9 @@ func (s sequencer) checkConcurrentRollouts(ctx context.Context, state rollout.St
 // conflict.
 func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
+	if row.Verb == store.RollbackVerb && journal.IsRoutineVerb(s.verb) { // They write different fields.
+		return nil, false
+	}
 	other, err := s.Journal.DecodeRecord(ctx, row)
 	if err != nil {
 		return members, true
@@ -82,7 +80,7 @@ func (s sequencer) findConflict(ctx context.Context, row store.Rollout, members 
 		return nil, false
 	}
 	for _, m := range other.State.Members {
-		if m.Wave > 0 && slices.Contains(members, m.Name) {
+		if m.IsParticipant() && slices.Contains(members, m.Name) {
 			if conflicts = true; m.Changed {
 				changed = append(changed, m.Name)
 			}
@@ -102,17 +100,26 @@ func (s sequencer) recordConflictingMembers(members []string) {
 	}
 }
 
-// stopOlderRollout requests a stop of an older rollout, and reports whether that rollout may still change members.
-func (s sequencer) stopOlderRollout(ctx context.Context, row store.Rollout) (active bool, err error) {
-	if row.State != string(rollout.Running) && row.State != journal.StateInterrupted {
-		return false, nil
+// mayChangeMembers reports whether a rollout may still change members. An old heartbeat proves the opposite only
+// together with a stop request, because the rollout could otherwise be resumed.
+func mayChangeMembers(row store.Rollout) bool {
+	r := journal.Record{Row: row}
+	return r.IsRunning() || r.IsUnfinished() && row.StopReason == ""
+}
+
+// requestStops asks older rollouts to stop. This rollout must have passed every admission check.
+func (s sequencer) requestStops(ctx context.Context, older []store.Rollout) error {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	for _, row := range older {
+		if row.StopReason != "" {
+			continue
+		}
+		if err := s.Journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(s.lease.Row)); err != nil {
+			return err
+		}
 	}
-	if row.StopReason == "" {
-		// Request the stop, and report that the rollout may still change members. The heartbeat age in row was read
-		// before this request, so it does not prove that the rollout has stopped.
-		return true, s.Journal.StopRollout(ctx, row.ID, reasoncode.Superseded, supersededReason(s.lease.Row))
-	}
-	return row.State != journal.StateInterrupted && row.HeartbeatAge < rollout.OwnerHeartbeatTimeout, nil
+	return nil
 }
 
 func supersededReason(row store.Rollout) string {
@@ -123,52 +130,53 @@ func supersededReason(row store.Rollout) string {
 	return reason + ")"
 }
 
-// stopOlderRolloutsAndWait stops the older rollouts of an object and waits until they can no longer change members. It
-// runs before this rollout is in the journal. It reports whether it had to wait.
-func (s sequencer) stopOlderRolloutsAndWait(ctx context.Context, key string) (found bool, err error) {
-	for {
-		timeoutCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
-		active, err := s.signalOlderRollouts(timeoutCtx, key)
-		cancel()
-		if err != nil || !active {
-			return found, err
-		}
-		found = true
-		if err := backoff.Sleep(ctx, rollout.TickInterval); err != nil {
-			return found, err
-		}
-	}
+// findOlderRollouts returns the older rollouts that conflict with the claims and may still change one of the members.
+// This rollout need not be in the journal.
+func (s sequencer) findOlderRollouts(ctx context.Context, members []string,
+	claims map[string]string) ([]store.Rollout, error) {
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
+	rows, err := s.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), 0)
+	return slices.DeleteFunc(rows, func(row store.Rollout) bool {
+		_, conflicts := s.findConflict(ctx, row, members, claims)
+		return !conflicts || row.ID == s.id || row.Age < time.Since(s.requestedAt) || !mayChangeMembers(row)
+	}), err
 }
 
-func (s sequencer) signalOlderRollouts(ctx context.Context, key string) (active bool, err error) {
-	rows, err := s.Journal.ConcurrentRollouts(ctx, []string{key}, 0)
-	if err != nil {
-		return false, err
+// findHistoryWriters returns the older rollouts that may still add to the history on which this rollout depends.
+func (s sequencer) findHistoryWriters(ctx context.Context) ([]store.Rollout, error) {
+	step, found := s.nonIdempotentStep()
+	if !found {
+		return nil, nil
 	}
-	for _, row := range rows {
-		_, conflicts := s.findConflict(ctx, row, s.Members, map[string]string{key: ""})
-		if !conflicts || row.ID == s.id || row.Age < time.Since(s.requestedAt) {
-			continue
+	return s.findOlderRollouts(ctx, s.Members, map[string]string{step.Ref.Key(): ""})
+}
+
+// stopHistoryWriters stops the rollouts of findHistoryWriters, and waits until they can no longer change members.
+func (s sequencer) stopHistoryWriters(ctx context.Context) error {
+	for {
+		older, err := s.findHistoryWriters(ctx)
+		if err != nil || len(older) == 0 {
+			return err
 		}
-		stillActive, err := s.stopOlderRollout(ctx, row)
-		if err != nil {
-			return false, err
+		if err := cmp.Or(s.requestStops(ctx, older), backoff.Sleep(ctx, rollout.TickInterval)); err != nil {
+			return err
 		}
-		active = active || stillActive
 	}
-	return active, nil
 }
 
 // checkEarlierStages returns why this rollout must stop if a successful earlier stage of its pipeline has a rollback.
-// The rollout must be in the journal.
-func (s sequencer) checkEarlierStages(ctx context.Context) (stopReason string, err error) {
+// The result is final only once the rollout is in the journal, where a rollback finds it.
+func (s sequencer) checkEarlierStages(ctx context.Context) (stop rollout.Problem, err error) {
 	pipeline, header := s.lease.Row.PipelineExecutionID, store.TruncateExecutionHeader(s.lease.Row.ExecutionHeader)
 	if pipeline == "" || s.IsUndo() {
-		return "", nil
+		return stop, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
+	defer cancel()
 	rows, err := s.Journal.PipelineRollouts(ctx, s.Spec.Name, pipeline)
 	if err != nil {
-		return "", err
+		return stop, err
 	}
 	// A stage is earlier if it first ran before this stage first ran. Only its latest run counts.
 	var earlier []store.Rollout
@@ -189,9 +197,10 @@ func (s sequencer) checkEarlierStages(ctx context.Context) (stopReason string, e
 	rollbacks, err := s.Journal.FindRollbacks(ctx, earlier)
 	for _, row := range earlier {
 		if rollbacks[row.ID].MayHaveChangedMembers() {
-			return fmt.Sprintf("%s, an earlier stage of this pipeline, was rolled back; run the pipeline again",
+			return rollout.Problemf(reasoncode.EarlierStageRolledBack,
+				"%s, an earlier stage of this pipeline, was rolled back; run the pipeline again",
 				journal.Describe(row)), nil
 		}
 	}
-	return "", err
+	return stop, err
 }

@@ -2,9 +2,7 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,8 +23,8 @@ type preflight struct {
 	revisions *revisionFinder
 	// agentDeadline is when the dry run stops waiting for disconnected agents.
 	agentDeadline time.Time
-	// previousAttempt is the earlier rollout that this rollout retries, or nil.
-	previousAttempt *journal.Record
+	// earlierAttempts has an entry for each member that an earlier attempt of the same change has reached.
+	earlierAttempts map[string]earlierAttempt
 }
 
 // dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
@@ -114,52 +112,17 @@ func (pf *preflight) recordBaseline(ctx context.Context, account string, step pl
 	if hasVersionCollision(step, live) {
 		return pf.stepFailure(account, step, versionCollisionProblem(step)), false
 	}
-	fingerprint := a.Decoder.Fingerprint(live)
-	t, inherited, err := pf.inheritFromPreviousAttempt(account, step, fingerprint)
-	if err != nil {
-		return pf.stepFailure(account, step, rollout.Problemf(reasoncode.OutcomeUnknown, "%s", err)), false
-	}
-	if detail.AppliedByEarlierAttempt = inherited; !inherited {
-		t = journal.TrackedObject{Ref: step.Ref, FingerprintBefore: &fingerprint}
-		if live != nil {
-			t.Ref = live.Ref()
-		}
+	t := journal.TrackedObject{Ref: step.Ref, FingerprintBefore: new(a.Decoder.Fingerprint(live))}
+	if live != nil {
+		t.Ref = live.Ref()
 	}
 	detail.Objects[step.Ref.Key()] = t
+	if attempt, found := pf.earlierAttempts[account]; found {
+		if err := pf.inheritChange(ctx, account, attempt, live, detail); err != nil {
+			return pf.stepFailure(account, step, rollout.ProblemOf(err)), false
+		}
+	}
 	return rollout.Result{Code: rollout.Success}, true
-}
-
-// inheritFromPreviousAttempt checks whether the rollout that is being retried has already applied step to the member.
-// If so, and if the object has not changed since, it returns that rollout's record of the object. It returns an error
-// if it cannot determine whether the step was applied.
-func (pf *preflight) inheritFromPreviousAttempt(account string, step plan.Step,
-	live plan.Fingerprint) (_ journal.TrackedObject, found bool, err error) {
-	if pf.previousAttempt == nil {
-		return journal.TrackedObject{}, false, nil
-	}
-	i := slices.IndexFunc(pf.previousAttempt.State.Members, func(m rollout.Member) bool { return m.Name == account })
-	detail := pf.previousAttempt.Detail.Members[account]
-	t, tracked := detail.FindObject(step.Ref.Key())
-	// Treat detail.AppliedByEarlierAttempt as changed too. It means that an even earlier attempt changed the member,
-	// and the previous attempt may have stopped before it reached that member.
-	if i < 0 || !tracked || !pf.previousAttempt.State.Members[i].Changed && !detail.AppliedByEarlierAttempt {
-		return journal.TrackedObject{}, false, nil
-	}
-	restart := step.Op.GetRolloutRestart() != nil
-	switch {
-	case restart && pf.previousAttempt.State.Members[i].Phase == rollout.Failed:
-		// Restart again, because a second restart may make the member healthy.
-		return journal.TrackedObject{}, false, nil
-	case t.FingerprintAfter != nil:
-		return t, t.FingerprintAfter.FullHash == live.FullHash, nil
-	case t.FingerprintBefore != nil && t.FingerprintBefore.FullHash == live.FullHash:
-		return journal.TrackedObject{}, false, nil
-	case restart:
-		t.FingerprintAfter = &live
-		return t, true, nil
-	}
-	return journal.TrackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
-		"member accounts directly", pf.previousAttempt.Row.ID, step.Ref)
 }
 
 // hasVersionCollision reports whether a step would overwrite an existing version with different content.
@@ -266,16 +229,4 @@ func (pf *preflight) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 			plan.AddClaim(pf.detail.ClaimedObjects, ref.Key(), "")
 		}
 	}
-}
-
-// dryRunAll dry-runs the plan of every member, without starting a rollout.
-func (pf *preflight) dryRunAll(ctx context.Context) []rollout.Member {
-	members := make([]rollout.Member, len(pf.Members))
-	member.ForEach(pf.Members, func(i int, name string) {
-		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
-		if r := pf.dryRun(ctx, name); r.Code != rollout.Success {
-			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
-		}
-	})
-	return members
 }

@@ -36,10 +36,11 @@ func (d *Deployer) RunSync(ctx context.Context, s SyncRequest) (SyncOutcome, err
 		commandID: []byte(journal.SyncVerb), onRecorded: s.OnRecorded}
 	req.setTarget(ctx)
 	c := d.newCoordinator(ctx, req)
+	run := c.start
 	if s.DryRun {
-		return SyncOutcome{Members: c.preflight.dryRunAll(ctx), FailedObjectByMember: c.failedObjectByMember}, nil
+		run = c.predictSync
 	}
-	res, err := c.start(ctx)
+	res, err := run(ctx)
 	return SyncOutcome{Members: res.state.Members, ErrorMessage: res.errorMessage, OutcomeCode: res.state.OutcomeCode(),
 		FailedObjectByMember: c.failedObjectByMember}, err
 }

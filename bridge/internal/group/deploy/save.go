@@ -15,7 +15,6 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
-	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // This file runs the Save action. The action writes the rollout's state to the journal, and then checks whether the
@@ -38,6 +37,12 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	start := time.Now()
+	// Repeat the admission check after the dry runs. Other rollouts must not find a rejected rollout running.
+	if !s.inJournal && a.State.Outcome == rollout.Running && !a.State.Stopping {
+		if p := s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, true); p.ReasonCode != "" {
+			return rollout.Signals{StopCode: p.ReasonCode, StopReason: p.Reason}, nil
+		}
+	}
 	releaseSlot, err := s.lease.AcquireConnection(ctx, a.StateChanged)
 	if err != nil {
 		return signals, err
@@ -53,19 +58,16 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	if err := s.writeJournal(ctx, a); err != nil || a.State.Outcome != rollout.Running {
 		return signals, err
 	}
-	superseded, supersededCode := "", reasoncode.Superseded
+	var superseded rollout.Problem
 	if !s.olderRolloutsStopped && !a.State.Stopping {
 		order := sequencer{s.execution}
-		if superseded, signals.BlockingRolloutID, err = order.checkConcurrentRollouts(ctx, a.State); err != nil {
+		if superseded, err = order.checkEarlierStages(ctx); err == nil && superseded.ReasonCode == "" {
+			superseded, signals.BlockingRolloutID, err = order.checkConcurrentRollouts(ctx, a.State)
+		}
+		if err != nil {
 			return signals, err
 		}
-		if superseded == "" {
-			supersededCode = reasoncode.EarlierStageRolledBack
-			if superseded, err = order.checkEarlierStages(ctx); err != nil {
-				return signals, err
-			}
-		}
-		s.olderRolloutsStopped = superseded == "" && signals.BlockingRolloutID == ""
+		s.olderRolloutsStopped = superseded.ReasonCode == "" && signals.BlockingRolloutID == ""
 	}
 	// The machine counts the age of Orca's poll from the start of this action. Subtract the time since then, so that a
 	// slow database does not make the poll look older and pause the rollout.
@@ -76,8 +78,8 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	stop := journal.StopRequest(stored.StopCode, stored.StopReason)
 	switch {
 	case stop.ReasonCode != "":
-	case superseded != "":
-		stop = rollout.Problem{ReasonCode: supersededCode, Reason: superseded}
+	case superseded.ReasonCode != "":
+		stop = superseded
 	case a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0:
 		// A freeze or an open circuit breaker matters only while some members still have to be changed or to soak.
 		stop = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, a.State.CountMembers(rollout.Applying) > 0)

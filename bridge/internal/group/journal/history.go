@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/store"
@@ -19,14 +20,17 @@ const maxHistoryRollouts = 50
 // A rejected rollout is included only if it belongs to the caller's pipeline. The pipeline's rollback stage then sees
 // that its deploy changed nothing, and does not undo an earlier, successful deploy.
 func (j *Journal) ObjectHistory(ctx context.Context, group string, members []string,
-	key string) (history []*Record, err error) {
+	ref plan.Ref) (history []*Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
+	rows, err := j.legacyRolloutsOfObject(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
 	// Query this group's rollouts in addition to those of all groups. Otherwise, the rollouts of busy groups could fill
 	// the limit and hide the rollouts of this group.
-	var rows []store.Rollout
 	for _, name := range []string{group, ""} {
-		more, err := j.RolloutsOfObject(ctx, name, key, maxHistoryRollouts)
+		more, err := j.RolloutsOfObject(ctx, name, ref.Key(), maxHistoryRollouts)
 		if err != nil {
 			return nil, err
 		}
@@ -63,9 +67,40 @@ func (j *Journal) ObjectHistory(ctx context.Context, group string, members []str
 	return history, nil
 }
 
+// UndoableChange is a change of a pod template in one member. A change of release 0.2.0 has no fingerprints.
+type UndoableChange struct {
+	TrackedObject
+
+	// IsUncertain is true if neither the journal nor the live object can show whether the change took effect.
+	IsUncertain bool
+}
+
+// MayHaveTemplate reports whether the change may have produced the pod template with the given hash.
+func (c UndoableChange) MayHaveTemplate(hash string) bool {
+	if c.FingerprintAfter != nil {
+		return hash == c.FingerprintAfter.PodTemplateHash
+	}
+	return c.FingerprintBefore == nil || hash != c.FingerprintBefore.PodTemplateHash
+}
+
+// CreatedRevision reports whether the rollout may have changed the pod template of an object in any member.
+func (r *Record) CreatedRevision(key string) bool {
+	return slices.ContainsFunc(r.State.Members, func(m rollout.Member) bool {
+		t, _ := r.Detail.Members[m.Name].FindObject(key)
+		return m.Changed && t.mayHaveNewTemplate()
+	})
+}
+
+func (t TrackedObject) mayHaveNewTemplate() bool {
+	return t.FingerprintBefore != nil &&
+		(t.FingerprintAfter == nil || t.FingerprintAfter.PodTemplateHash != t.FingerprintBefore.PodTemplateHash)
+}
+
 // UndoableChanges returns the pod template changes that an undo can roll back, by member. These are the changes made by
 // incomplete rollouts since the member's last successful rollout. It returns nil if there is no incomplete rollout.
-func UndoableChanges(history []*Record, members []string, key string) (changes map[string][]TrackedObject) {
+func UndoableChanges(history []*Record, members []string, ref plan.Ref) (changes map[string][]UndoableChange) {
+	// undone has what the oldest partial undo so far found in each member. It identifies a change of release 0.2.0.
+	key, undone := ref.Key(), map[string]*plan.Fingerprint{}
 	searching := map[string]bool{}
 	for _, name := range members {
 		searching[name] = true
@@ -73,6 +108,11 @@ func UndoableChanges(history []*Record, members []string, key string) (changes m
 	for _, r := range history {
 		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
 			"pause rollout", "rollout resume", "resume rollout"}, r.Row.Verb)
+		for _, m := range r.State.Members {
+			if t, found := r.Detail.Members[m.Name].FindObject(key); found && m.Changed && r.Detail.IsPartialUndo {
+				undone[m.Name] = t.FingerprintBefore
+			}
+		}
 		// Skip rollouts that create no revision. Also skip an undo that was restricted to the members of an incomplete
 		// rollout, because undoing that undo would reapply the change that it rolled back.
 		if createsNoRevision || r.Detail.IsPartialUndo {
@@ -89,12 +129,16 @@ func UndoableChanges(history []*Record, members []string, key string) (changes m
 				continue
 			}
 			if changes == nil {
-				changes = map[string][]TrackedObject{}
+				changes = map[string][]UndoableChange{}
 			}
-			t, found := r.Detail.Members[m.Name].FindObject(key)
-			if found && m.Changed && t.FingerprintBefore != nil && (t.FingerprintAfter == nil ||
-				t.FingerprintAfter.PodTemplateHash != t.FingerprintBefore.PodTemplateHash) {
-				changes[m.Name] = append(changes[m.Name], t)
+			switch t, _ := r.Detail.Members[m.Name].FindObject(key); {
+			case !m.Changed:
+			case r.Summary.State == nil:
+				changes[m.Name] = append(changes[m.Name], UndoableChange{
+					TrackedObject: TrackedObject{Ref: ref, FingerprintAfter: undone[m.Name]},
+					IsUncertain:   m.Phase == rollout.Applying || m.Phase == rollout.Failed})
+			case t.mayHaveNewTemplate():
+				changes[m.Name] = append(changes[m.Name], UndoableChange{TrackedObject: t})
 			}
 		}
 	}

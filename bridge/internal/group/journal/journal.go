@@ -44,6 +44,7 @@ type Store interface {
 	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
 	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
 	RolloutsOfObject(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
+	LegacyRollouts(ctx context.Context, name string, limit int) ([]store.Rollout, error)
 	ConcurrentRollouts(ctx context.Context, objects []string, window time.Duration) ([]store.Rollout, error)
 	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
 	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)

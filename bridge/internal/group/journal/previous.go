@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -140,4 +141,22 @@ func (p *PreviousStates) Load(ctx context.Context, id, account string, values ..
 		found = found || row.Part == store.BeforeChange
 	}
 	return found, nil
+}
+
+// LoadSingleChange returns the object before and after a rollout that has one step. Each is nil if it is not available.
+func (p *PreviousStates) LoadSingleChange(ctx context.Context, id, account string) (before, after plan.Object,
+	err error) {
+	var entries []rollback.Entry
+	var outcomes []rollback.Outcome
+	if _, err := p.Load(ctx, id, account, &entries, &outcomes); err != nil && !errors.Is(err, ErrStateUnreadable) {
+		return nil, nil, err
+	}
+	if len(entries) != 1 || len(outcomes) != 1 || entries[0].IsUncertain {
+		return nil, nil, nil
+	}
+	before, _ = plan.Decode(entries[0].Before) // An empty value yields nil.
+	if after, _ = plan.Decode(outcomes[0].After); outcomes[0].IsUnchanged {
+		after = before
+	}
+	return before, after, nil
 }

@@ -79,6 +79,8 @@ type MemberDetail struct {
 	// AppliedByEarlierAttempt is true if this rollout is a retry, and an earlier attempt has already applied the plan
 	// to the member.
 	AppliedByEarlierAttempt bool `json:"inherited,omitempty"`
+	// EarlierAttemptID is the ID of that attempt. Release 0.3.0 did not store it.
+	EarlierAttemptID string `json:"inheritedFrom,omitempty"`
 	// LeftUnchanged is true if the plan was applied, but every object already had the change.
 	LeftUnchanged bool `json:"unchanged,omitempty"`
 	// AgentProcessIDs lists the agent processes that served the member when its wave started. StartedAt is when that
@@ -202,11 +204,25 @@ func (r *Record) IsRunning() bool {
 // ChangedMembers returns the members that have, or may have, at least a part of the rollout's change.
 func (r *Record) ChangedMembers() (names []string) {
 	for _, m := range r.State.Members {
-		if m.Changed {
+		if r.HasChange(m) {
 			names = append(names, m.Name)
 		}
 	}
 	return names
+}
+
+// HasChange reports whether the rollout, or an earlier attempt that it continues, may have changed a member.
+func (r *Record) HasChange(m rollout.Member) bool {
+	detail := r.Detail.Members[m.Name]
+	return m.Changed || r.State.StartedWaveCount > 0 && detail != nil && detail.AppliedByEarlierAttempt
+}
+
+// ChangedBy returns the ID of the rollout that applied the change to a member and stored its previous state.
+func (r *Record) ChangedBy(member string) string {
+	if detail := r.Detail.Members[member]; detail != nil && detail.EarlierAttemptID != "" {
+		return detail.EarlierAttemptID
+	}
+	return r.Row.ID
 }
 
 // ChangedAnything reports whether the rollout may have changed an object. A repeated deploy changes none.

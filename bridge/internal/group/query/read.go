@@ -138,9 +138,9 @@ func (q *Reader) readMembers(ctx context.Context, deadline time.Time, r *groupsp
 // are the members that the rollout changed, because an undo affects only them. Otherwise, it returns all members.
 func (q *Reader) membersForRevisionHistory(ctx context.Context, r *groupspec.Spec, members []string,
 	op *linkv1.RolloutHistory) []string {
-	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
-	history, err := q.Journal.ObjectHistory(ctx, r.Name, members, key)
-	changes := journal.UndoableChanges(history, members, key)
+	ref := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}
+	history, err := q.Journal.ObjectHistory(ctx, r.Name, members, ref)
+	changes := journal.UndoableChanges(history, members, ref)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {
 		return members

@@ -1,8 +1,10 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 )
@@ -28,7 +30,8 @@ func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.
 		return rollout.Problemf(reasoncode.Frozen, "the group is %s", freeze)
 	}
 	for _, m := range members {
-		if freeze := g.DescribeFreeze(m.Name); freeze != "" && m.Wave > 0 {
+		if freeze := g.DescribeFreeze(m.Name); freeze != "" && m.Wave > 0 &&
+			(m.Changed && m.Phase != rollout.Applying || !g.hasLeft(ctx, group, m.Name)) {
 			return rollout.Problemf(reasoncode.Frozen, "account %s is %s", m.Name, freeze)
 		}
 	}
@@ -38,4 +41,30 @@ func (g *Guard) StopReason(ctx context.Context, group string, members []rollout.
 		}
 	}
 	return rollout.Problem{}
+}
+
+// CheckMember returns why the caller must not run a plan in a member now, or the zero Problem. Without a plan, it
+// checks only the membership.
+func (g *Guard) CheckMember(ctx context.Context, group, member string, p *plan.Plan) rollout.Problem {
+	if g.hasLeft(ctx, group, member) {
+		return rollout.Problemf(reasoncode.MemberNotFound, "the account is no longer a member of the group")
+	}
+	if p == nil {
+		return rollout.Problem{}
+	}
+	if err := cmp.Or(reasoncode.OutOfScope.Wrap(g.Directory.ValidateScope(ctx, member, p)),
+		reasoncode.PermissionDenied.Wrap(g.Directory.Authorize(ctx, ActionWrite, member))); err != nil {
+		return rollout.ProblemOf(err)
+	}
+	if freeze := g.DescribeFreeze(member); freeze != "" {
+		return rollout.Problemf(reasoncode.Frozen, "account %s is %s", member, freeze)
+	}
+	return rollout.Problem{}
+}
+
+// hasLeft reports whether a group certainly no longer selects an account. A missing account may only be disconnected.
+func (g *Guard) hasLeft(ctx context.Context, group, member string) bool {
+	spec := g.Directory.FindSpec(group)
+	account, found := g.Directory.Accounts.Find(ctx, member)
+	return spec == nil || found && !IsMember(spec, &account)
 }

@@ -65,17 +65,17 @@ func (r *rollbackRun) loadPreviousStates(ctx context.Context) error {
 
 // loadChanges returns the objects that the rollout changed in a member, or the reason why they are not known.
 func (r *rollbackRun) loadChanges(ctx context.Context, member string) (_ []rollback.Change, reason string, err error) {
-	if detail := r.target.Detail.Members[member]; detail != nil && detail.AppliedByEarlierAttempt {
-		return nil, "an earlier attempt of the change has the previous state", nil
-	}
+	// With autoRollback, a member without a state was not changed. An earlier attempt may have had another setting.
+	detail := r.target.Detail.Members[member]
+	needsState := !r.target.Detail.AutoRollback || detail != nil && detail.AppliedByEarlierAttempt
 	var entries []rollback.Entry
 	var outcomes []rollback.Outcome
-	switch found, err := r.Journal.Previous.Load(ctx, r.target.Row.ID, member, &entries, &outcomes); {
+	switch found, err := r.Journal.Previous.Load(ctx, r.target.ChangedBy(member), member, &entries, &outcomes); {
 	case errors.Is(err, journal.ErrStateUnreadable):
 		return nil, err.Error(), nil
 	case err != nil:
 		return nil, "", err
-	case !found && !r.target.Detail.AutoRollback: // With autoRollback, a member without a state was not changed.
+	case !found && needsState:
 		return nil, "the previous state was not stored", nil
 	}
 	start := time.UnixMilli(r.target.Row.StartedAt)

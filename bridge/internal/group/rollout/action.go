@@ -74,7 +74,8 @@ type ResultCode int
 const (
 	Failure ResultCode = iota
 	Success
-	// Skip excludes the member from the rollout. It applies only to a dry run.
+	// Skip excludes the member from the rollout. A resumed Apply fails instead, because the member may have a part
+	// of the change.
 	Skip
 	// Conflict means that another writer changed an object of the rollout. It stops the rollout regardless of
 	// Config.MaxFailures.

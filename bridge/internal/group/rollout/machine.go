@@ -113,8 +113,8 @@ func (m *Machine) Next(now time.Time) (actions []Action) {
 	if m.finished {
 		return nil
 	}
-	if m.state.Outcome == Running && !m.dryRunPassed {
-		actions = m.dryRunMembers()
+	for _, name := range m.NextDryRuns() {
+		actions = append(actions, DryRun{Member: name})
 	}
 	if m.state.Outcome == Running && m.dryRunPassed {
 		actions = append(actions, m.advance(now)...)
@@ -135,6 +135,12 @@ func (m *Machine) Stop(reason Problem) {
 		m.state.SetReason(reason)
 		m.journal.version++
 	}
+}
+
+// Reject ends a rollout that has no action in flight and has not started a wave.
+func (m *Machine) Reject(reason Problem) {
+	m.Stop(reason)
+	m.end(Rejected)
 }
 
 // RecordDryRunResult reports the result of a DryRun.
@@ -161,6 +167,8 @@ func (m *Machine) RecordApplyResult(member string, r Result) {
 	m.memberRuntimes[i].actionInFlight, m.memberRuntimes[i].justApplied = false, true
 	m.memberRuntimes[i].previousOwnerMayApply = m.memberRuntimes[i].previousOwnerMayApply && r.Code != Success
 	switch {
+	case r.Code == Skip && !m.memberRuntimes[i].resumed:
+		m.skipMember(i, r.Problem)
 	case r.Code != Success:
 		m.state.Members[i].Changed = !r.NothingChanged || m.memberRuntimes[i].resumed
 		m.failMember(i, r)
@@ -229,10 +237,13 @@ func (m *Machine) countInFlight(phase Phase) (n int) {
 	return n
 }
 
-// dryRunMembers returns the DryRun actions to start. It continues after a member has rejected the change, so that the
-// error names all clusters that reject it. When all dry runs have ended, it either rejects the rollout or assigns the
-// members to waves.
-func (m *Machine) dryRunMembers() (actions []Action) {
+// NextDryRuns returns the members whose dry run must start. It continues after a member has rejected the change, so
+// that the error names all clusters that reject it. When all dry runs have ended, it either rejects the rollout or
+// assigns the members to waves. Next calls it; call it directly to run only the preflight.
+func (m *Machine) NextDryRuns() (names []string) {
+	if m.state.Outcome != Running || m.dryRunPassed {
+		return nil
+	}
 	busy, passed := m.countInFlight(Pending), 0
 	for i, member := range m.state.Members {
 		switch w := &m.memberRuntimes[i]; {
@@ -242,7 +253,7 @@ func (m *Machine) dryRunMembers() (actions []Action) {
 			!m.failedBeforeDryRun:
 			w.actionInFlight = true
 			busy++
-			actions = append(actions, DryRun{Member: member.Name})
+			names = append(names, member.Name)
 		}
 	}
 	switch {
@@ -250,12 +261,11 @@ func (m *Machine) dryRunMembers() (actions []Action) {
 	case m.state.Stopping || m.state.CountMembers(Failed) > 0:
 		m.end(Rejected)
 	case passed == 0:
-		m.Stop(Problemf(reasoncode.NoMemberAvailable, "no member is available"))
-		m.end(Rejected)
+		m.Reject(Problemf(reasoncode.NoMemberAvailable, "no member is available"))
 	default:
 		m.assignWaves()
 	}
-	return actions
+	return names
 }
 
 // advance runs the current wave, and then starts the next one or ends the rollout.
@@ -327,7 +337,7 @@ func (m *Machine) finishStopping(now time.Time) {
 		default:
 			member.Phase, member.Changed = Pending, false
 		}
-		if member := m.state.Members[i]; member.Phase != Pending {
+		if member := m.state.Members[i]; member.Phase != Pending && member.Phase != Skipped {
 			started = max(started, member.Wave)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 const (
@@ -16,14 +18,32 @@ const (
 
 // Headline returns one line about a rollout that did not succeed.
 func (s State) Headline() string {
-	switch {
-	case s.Outcome != Rejected:
+	if s.Outcome != Rejected {
 		return "rollout stopped " + s.DescribeStop()
-	case s.Reason == "":
-		return fmt.Sprintf("%d of %d clusters rejected the change; nothing was changed", s.CountMembers(Failed),
-			len(s.Members))
 	}
-	return s.Reason + "; nothing was changed"
+	return cmp.Or(s.Reason, s.describePreflightFailures()) + "; nothing was changed"
+}
+
+// describePreflightFailures counts the members that rejected the change apart from those that never received it.
+func (s State) describePreflightFailures() string {
+	disconnected, verb := 0, "are"
+	for _, m := range s.Members {
+		if m.Phase == Failed && (m.ReasonCode == reasoncode.Disconnected || m.ReasonCode == reasoncode.Unreachable) {
+			disconnected++
+		}
+	}
+	if disconnected == 1 {
+		verb = "is"
+	}
+	rejected := s.CountMembers(Failed) - disconnected
+	text := fmt.Sprintf("%d of %d clusters rejected the change", rejected, len(s.Members))
+	switch {
+	case disconnected == 0:
+		return text
+	case rejected == 0:
+		return fmt.Sprintf("%d of %d clusters %s disconnected", disconnected, len(s.Members), verb)
+	}
+	return fmt.Sprintf("%s, and %d %s disconnected", text, disconnected, verb)
 }
 
 // DescribeStop returns where and why a rollout stopped, such as "in wave 1 of 2 (…): the group is frozen".

@@ -78,6 +78,9 @@ type Member struct {
 	Changed bool `json:"changed,omitempty"`
 }
 
+// IsParticipant reports whether the rollout has changed the member or intends to.
+func (m Member) IsParticipant() bool { return m.Wave > 0 && m.Phase != Skipped }
+
 // State is everything that a machine needs to resume.
 type State struct {
 	Members []Member `json:"members"`
@@ -144,6 +147,16 @@ func (s State) CountMembers(phases ...Phase) (n int) {
 func (s State) MemberNamesInWave(wave int) (names []string) {
 	for _, m := range s.Members {
 		if m.Wave == wave {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// ParticipantNames returns the names of the members that the rollout has changed or intends to change.
+func (s State) ParticipantNames() (names []string) {
+	for _, m := range s.Members {
+		if m.IsParticipant() {
 			names = append(names, m.Name)
 		}
 	}

@@ -67,8 +67,7 @@ func (s State) Wave(number int) Wave {
 func (m *Machine) assignWaves() {
 	plan, err := m.cfg.PlanWaves(m.state.Members)
 	if err != nil {
-		m.Stop(ProblemOf(err))
-		m.end(Rejected)
+		m.Reject(ProblemOf(err))
 		return
 	}
 	for i, wave := range plan.Waves {
@@ -129,7 +128,7 @@ func (s State) nextBatch(wave int) (names []string) {
 // one batch are never mistaken for those of the next.
 func (s State) nextPlanID() int {
 	wave := s.nextWave()
-	return wave | s.countInWave(wave, Applying, Progressing, Healthy, Applied, Failed)<<batchShift
+	return wave | s.countInWave(wave, Applying, Progressing, Healthy, Applied, Failed, Skipped)<<batchShift
 }
 
 // startBatch marks the next members of a wave as applying. The other members stay pending, so that the journal shows
@@ -161,5 +160,23 @@ func (m *Machine) stopIfRequiredWaveFailed(wave int) {
 	if m.state.Wave(wave).Required &&
 		m.state.countInWave(wave, Pending, Applying, Progressing, Soaking, Healthy, Applied) == 0 {
 		m.Stop(Problemf(reasoncode.MembersFailed, "all members that were chosen for wave %d failed", wave))
+	}
+}
+
+// skipMember removes an unchanged member from its wave. A wave without members has tested nothing, so the rollout stops
+// if that wave was its canary. Otherwise, the next wave takes over the soak.
+func (m *Machine) skipMember(i int, problem Problem) {
+	member := &m.state.Members[i]
+	member.Changed = false
+	m.setPhase(i, Skipped, problem)
+	switch wave := m.state.Wave(member.Wave); {
+	case m.state.countInWave(member.Wave, Pending, Applying, Progressing, Soaking, Healthy, Applied) > 0:
+	case wave.Required || m.state.CountMembers(Progressing, Healthy, Applied) == 0:
+		m.Stop(Problemf(reasoncode.NoMemberAvailable, "wave %d has no member left to test the change (%s: %s)",
+			member.Wave, member.Name, problem.Reason))
+	case member.Wave < len(m.state.Waves):
+		next := &m.state.Waves[member.Wave]
+		next.Soak = max(next.Soak, wave.Soak)
+		next.SoakLeft = next.Soak
 	}
 }
