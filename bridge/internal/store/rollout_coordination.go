@@ -78,8 +78,8 @@ func (s *Store) RolloutsOfObject(ctx context.Context, group, object string, limi
 // LegacyRollouts returns up to limit rollouts of release 0.2.0 whose target has the given name, newest first. These
 // rollouts have no rows in fairlead_group_target, so the query scans the journal.
 func (s *Store) LegacyRollouts(ctx context.Context, name string, limit int) ([]Rollout, error) {
-	return s.queryRollouts(ctx, selectNoBlobs,
-		`WHERE RIGHT(target, ?) = ? AND detail IS NULL ORDER BY began DESC, id LIMIT ?`, len(name)+1, " "+name, limit)
+	return s.queryRollouts(ctx, selectNoBlobs, `WHERE RIGHT(target, CHAR_LENGTH(?)) = ? AND detail IS NULL
+ ORDER BY began DESC, id LIMIT ?`, " "+name, " "+name, limit)
 }
 
 // RolloutSignals holds what other bridges have recorded about a running rollout: whether a stop was requested, and when
