@@ -147,6 +147,13 @@ func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
+// convergenceSoakStep runs the property test of groups with many more sequences than the gate does.
+func convergenceSoakStep() Step {
+	step := suiteStep("convergence")
+	step.Env = []string{"FAIRLEAD_TEST_SEQUENCES=1000"}
+	return step
+}
+
 // withRunPattern returns step with only the tests that match pattern.
 func withRunPattern(step Step, pattern string) Step {
 	step.Test.Run = pattern

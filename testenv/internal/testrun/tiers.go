@@ -50,7 +50,8 @@ func gateTier(unit []string) Plan {
 		Stage{Jobs: jobs(), Steps: []Step{
 			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_(WithClouddriver|OnPostgres)"),
 			withRunPattern(suiteStep("node"), "^TestCanary_"), postgresGateStep(), pluginStep(),
-			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), journalStep(), packagerStep(),
+			suiteStep("pluginhost"), suiteStep("replay"), suiteStep("badinput"), suiteStep("convergence"),
+			journalStep(), packagerStep(),
 		}},
 	)}
 }
@@ -67,7 +68,7 @@ func fullTier(unit []string) Plan {
 				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
 				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
 				suiteStep("badinput"), suiteStep("replay"), suiteStep("sso"), suiteStep("polling"),
-				pluginStep(), journalStep(), packagerStep(), containerStep(),
+				suiteStep("convergence"), pluginStep(), journalStep(), packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.
@@ -88,7 +89,7 @@ func soakTier(unit []string) Plan {
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.EnvVar + "=" + fresh},
 		Stages: []Stage{prepareStage(""), {Steps: unitSteps(unit, needsRace)}, {Steps: []Step{
-			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"),
+			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"), convergenceSoakStep(),
 			{Name: "fuzz", Script: "make -s fuzz", NoTimeout: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
 			{Name: "simulation", Script: "make -s simulate", NoTimeout: true},

@@ -1,0 +1,72 @@
+package convergence
+
+import "slices"
+
+// route is how a change reached a cluster.
+type route int
+
+const (
+	groupRoute route = iota
+	// otherRoute is another group or a single account.
+	otherRoute
+	syncRoute
+)
+
+// record is a change through Fairlead, with the states that the oracle read around it.
+type record struct {
+	change
+
+	route route
+	// id is empty if the sequence does not roll the change back.
+	id            string
+	step          int
+	clusters      []int
+	before, after snapshot
+	// isIncomplete is true if the rollout stopped, or if its rollback was refused.
+	isIncomplete bool
+	// restored lists the clusters in which the change was rolled back.
+	restored []int
+}
+
+func (r *record) touches(n int, k kind) bool {
+	return r.stated[k] != nil && slices.Contains(r.clusters, n)
+}
+
+// history lists the changes that were not completely rolled back, oldest first.
+type history []*record
+
+func (h history) after(r *record) history { return h[slices.Index(h, r)+1:] }
+
+// desiredState is what a group states about a resource.
+type desiredState struct {
+	// stated is nil if the resource was never deployed, or if isUnknown is true.
+	stated fields
+	source *record
+	// isUnknown is true after a patch or an incomplete rollout, which leave no manifest to compare with.
+	isUnknown bool
+}
+
+func (h history) desired(k kind) (d desiredState) {
+	for _, r := range h {
+		switch {
+		case r.route != groupRoute || r.stated[k] == nil:
+		case r.isIncomplete || r.verb == patchVerb:
+			d = desiredState{isUnknown: true}
+		case r.verb == deployVerb:
+			d = desiredState{stated: r.stated[k], source: r}
+		case r.verb == scaleVerb && d.stated != nil:
+			d.stated = d.stated.with(replicasPath, r.stated[k][replicasPath])
+		}
+	}
+	return d
+}
+
+// lastDeploy returns the newest deploy or sync of a resource in cluster n, or nil.
+func (h history) lastDeploy(n int, k kind) *record {
+	for _, r := range slices.Backward(h) {
+		if r.verb == deployVerb && r.touches(n, k) {
+			return r
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package convergence
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/fairlead/fairlead/internal/testing/must"
+	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
+)
+
+// reconnectInterval is how often a held stage calls the bridge while another stage runs.
+const reconnectInterval = 500 * time.Millisecond
+
+type command = clouddriverv1.RolloutRequest_Command
+
+// stage makes the calls that the plugin makes for one pipeline stage on a group.
+type stage struct {
+	scope
+
+	request *clouddriverv1.RolloutRequest
+	// nextWave is the wave for which the bridge has requested plans.
+	nextWave uint32
+	// result is nil until the rollout has ended.
+	result *clouddriverv1.RolloutResponse_Result
+}
+
+func newStage(sc scope, group string, c change) *stage {
+	id, plan := rand.Text(), &clouddriverv1.RolloutRequest_Plan{}
+	for i := range c.commands {
+		plan.Commands = append(plan.Commands, uint32(i))
+	}
+	return &stage{scope: sc, request: &clouddriverv1.RolloutRequest{
+		Id: id, Task: id, Execution: id, Account: group, User: "pipeline", Application: "shop",
+		Operation: "Kubernetes" + string(c.verb) + "ManifestOperation", Commands: c.commands,
+		Plans: []*clouddriverv1.RolloutRequest_Plan{plan},
+	}}
+}
+
+func newPluginRequest[T any](env *environment, message *T) *connect.Request[T] {
+	request := connect.NewRequest(message)
+	request.Header().Set("Authorization", "Bearer "+env.pluginSecret)
+	return request
+}
+
+// call runs the rollout until it ends or needs plans.
+func (s *stage) call(plannedWave uint32) error {
+	s.request.PlannedWave = plannedWave
+	stream, err := s.env.plugin.Rollout(s.ctx, newPluginRequest(s.env, s.request))
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	for stream.Receive() {
+		frame := stream.Msg()
+		s.request.Recorded = s.request.GetRecorded() || frame.GetRecorded()
+		s.nextWave, s.result = frame.GetPlan().GetWave(), frame.GetResult()
+	}
+	if s.nextWave == 0 && s.result == nil {
+		return cmp.Or(stream.Err(), io.ErrUnexpectedEOF)
+	}
+	return nil
+}
+
+// runCanary runs the first wave and holds the rollout. With a plan for each member, the bridge requests new plans
+// before each wave, so holding needs no soak time.
+func (s *stage) runCanary() {
+	commands := s.request.GetPlans()[0].GetCommands()
+	s.request.Plans = nil
+	for _, account := range s.env.accounts {
+		s.request.Plans = append(s.request.Plans,
+			&clouddriverv1.RolloutRequest_Plan{Member: account, Commands: commands})
+	}
+	for s.result == nil && s.nextWave <= 1 {
+		must.NoError(s.t, s.call(1))
+	}
+}
+
+// holdDuring runs another stage. The held stage keeps reconnecting without new plans, so that it can be stopped.
+func (s *stage) holdDuring(other *stage) {
+	done := make(chan error, 1)
+	go func() { done <- other.call(0) }()
+	for {
+		select {
+		case err := <-done:
+			must.NoError(s.t, err)
+			return
+		case <-time.After(reconnectInterval):
+			if s.result == nil {
+				must.NoError(s.t, s.call(0))
+			}
+		}
+	}
+}
+
+// finish runs the remaining waves, and returns the error with which the stage fails.
+func (s *stage) finish() error {
+	for s.result == nil {
+		must.NoError(s.t, s.call(s.nextWave))
+	}
+	if s.result.GetError() != "" {
+		return errors.New(s.result.GetError())
+	}
+	for _, output := range s.result.GetOutputs() {
+		if output.GetCode() != 0 {
+			return errors.New(string(output.GetStderr()))
+		}
+	}
+	return nil
+}
+
+// executeOnAccount runs the commands of a stage on the account of cluster n.
+func executeOnAccount(sc scope, n int, c change) error {
+	for _, next := range c.commands {
+		stream, err := sc.env.plugin.Execute(sc.ctx, newPluginRequest(sc.env, &clouddriverv1.ExecuteRequest{
+			Account: sc.env.accounts[n], User: "pipeline", Arguments: next.GetArguments(), Stdin: next.GetStdin(),
+		}))
+		must.NoError(sc.t, err)
+		var stderr []byte
+		var exit *clouddriverv1.Exit
+		for stream.Receive() {
+			stderr, exit = slices.Concat(stderr, stream.Msg().GetStderr()), cmp.Or(stream.Msg().GetExit(), exit)
+		}
+		must.NoError(sc.t, errors.Join(stream.Err(), stream.Close()))
+		if exit == nil || exit.GetCode() != 0 {
+			return errors.New(string(stderr))
+		}
+	}
+	return nil
+}

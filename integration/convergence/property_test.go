@@ -1,0 +1,32 @@
+package convergence
+
+// property names a guarantee of the product. Each failure starts with the property that does not hold.
+type property string
+
+const (
+	validChangeSucceeds      property = "ValidChangeSucceeds"
+	changeReachesMembers     property = "ChangeReachesMembers"
+	droppedKeyIsRemoved      property = "DroppedKeyIsRemoved"
+	nonMemberIsUnchanged     property = "NonMemberIsUnchanged"
+	abortStopsRollout        property = "AbortStopsRollout"
+	retryChangesOnce         property = "RetryChangesOnce"
+	rejectionChangesNothing  property = "RejectionChangesNothing"
+	existingResourceSurvives property = "ExistingResourceSurvives"
+
+	diffIsEmptyAfterDeploy property = "DiffIsEmptyAfterDeploy"
+	driftIsReported        property = "DriftIsReported"
+	driftIsReal            property = "DriftIsReal"
+	driftIsChecked         property = "DriftIsChecked"
+
+	syncSucceeds         property = "SyncSucceeds"
+	syncSuccessIsTrue    property = "SyncSuccessIsTrue"
+	syncKeepsNewerDeploy property = "SyncKeepsNewerDeploy"
+
+	rollbackSucceeds       property = "RollbackSucceeds"
+	rollbackRestores       property = "RollbackRestores"
+	rollbackRefusesEdits   property = "RollbackRefusesEdits"
+	rollbackIsAllOrNothing property = "RollbackIsAllOrNothing"
+	rollbackResultIsTrue   property = "RollbackResultIsTrue"
+	dryRunPredictsRollback property = "DryRunPredictsRollback"
+	dryRunChangesNothing   property = "DryRunChangesNothing"
+)

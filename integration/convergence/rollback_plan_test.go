@@ -1,0 +1,97 @@
+package convergence
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// rollbackPlan is what the oracle expects from the rollback of one cluster.
+type rollbackPlan struct {
+	before, after, current clusterState
+	// want is the state if the cluster is restored.
+	want clusterState
+	// conflicts lists the writes because of which the cluster must stay untouched.
+	conflicts []string
+	// mayRefuse is true if it is correct both to restore the cluster and to leave it untouched.
+	mayRefuse bool
+	// keepsWidget is true if the rollout created the custom resource, which a rollback keeps.
+	keepsWidget bool
+}
+
+func planRollback(h history, r *record, n int, current clusterState) *rollbackPlan {
+	p := &rollbackPlan{before: r.before[n], after: r.after[n], current: current, want: maps.Clone(current)}
+	for _, k := range slices.Sorted(maps.Keys(r.stated)) {
+		// A later deploy of the same values leaves no trace in the fields, but it still states them.
+		p.mayRefuse = p.mayRefuse || h.after(r).lastDeploy(n, k) != nil
+		if p.before[k] == nil {
+			p.planRemoval(k)
+		} else {
+			p.planRestore(k)
+		}
+	}
+	return p
+}
+
+func (p *rollbackPlan) planRemoval(k kind) {
+	if p.current[k] == nil {
+		return
+	}
+	for _, path := range p.current[k].lacking(p.after[k]) {
+		if k == widget || p.current[k][path] == "" { // A deleted field has its earlier value, not a third one.
+			p.mayRefuse = true
+		} else {
+			p.addThirdValue(k, path)
+		}
+	}
+	if k == widget {
+		p.keepsWidget = true
+	} else {
+		delete(p.want, k)
+	}
+}
+
+func (p *rollbackPlan) planRestore(k kind) {
+	before, after, current := p.before[k], p.after[k], p.current[k]
+	p.mayRefuse = p.mayRefuse || current[uidPath] != after[uidPath]
+	for _, path := range before.differing(after) {
+		if current == nil {
+			p.conflicts = append(p.conflicts, string(k)+" was deleted")
+			return
+		}
+		if current[path] != after[path] && current[path] != before[path] {
+			p.addThirdValue(k, path)
+		}
+		p.want[k] = p.want[k].with(path, before[path])
+	}
+}
+
+// addThirdValue classifies a later write to a field that the rollout changed.
+func (p *rollbackPlan) addThirdValue(k kind, path string) {
+	switch value := p.current[k][path]; {
+	case path == restartPath, path == replicasPath && value == autoscaledReplicas && p.current[autoscaler] != nil:
+	case path == replicasPath && (value == autoscaledReplicas || p.current[autoscaler] != nil || p.before[k] == nil):
+		p.mayRefuse = true
+	default:
+		p.conflicts = append(p.conflicts, fmt.Sprintf("%s has %s %q", k, path, value))
+	}
+}
+
+// mismatches returns the paths in which a restored resource is wrong. A later restart and an autoscaler's replicas can
+// either stay or be reverted. However, replicas that the rollout changed must be reverted if no autoscaler remains.
+func (p *rollbackPlan) mismatches(k kind, live fields) []string {
+	if p.keepsWidget && (k == configMap || k == secret) && p.want[k] == nil && live != nil {
+		return live.differing(p.current[k]) // The custom resource may use the created resource.
+	}
+	return slices.DeleteFunc(live.differing(p.want[k]), func(path string) bool {
+		isKept, isReverted := live[path] == p.current[k][path], live[path] == p.before[k][path]
+		switch path {
+		case restartPath:
+			return isKept && live[path] != p.after[k][path]
+		case replicasPath:
+			return isKept && p.want[autoscaler] != nil ||
+				isReverted && p.want[autoscaler] == nil && p.current[autoscaler] != nil
+		}
+		return false
+	})
+}

@@ -1,0 +1,88 @@
+package convergence
+
+import (
+	"slices"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+// chooseRollout returns the group's newest rollout, or sometimes the rollout before later restarts and scales.
+func chooseRollout(s *sequence) *record {
+	for _, r := range slices.Backward(s.history) {
+		if r.route == groupRoute && (r.verb == deployVerb || r.verb == patchVerb || s.random.chance(40)) {
+			return r
+		}
+	}
+	return nil
+}
+
+func rollbackStep(s *sequence) {
+	r := chooseRollout(s)
+	if r == nil || r.id == "" {
+		return
+	}
+	s.logStep("roll back step %d", r.step)
+	prediction := callAdmin(s.scope, s.env.admin.RollBackRollout,
+		&adminv1.RollBackRolloutRequest{Group: s.name, Id: r.id, DryRun: true}).GetRollout().GetRollback()
+	s.requireState(dryRunChangesNothing, s.refresh(), canary, follower)
+
+	response := &adminv1.RollBackRolloutResponse{}
+	err := s.admin.runCLI(response, "group rollback --yes "+s.name+" "+r.id)
+	result := response.GetRollout().GetRollback()
+	if result == nil {
+		s.fail(rollbackSucceeds, "the rollback has no result: %v", err)
+	}
+	s.logStep("  rollback: %s", result.GetState())
+	checkRollback(s, r, s.refresh(), result, err == nil)
+	for _, account := range s.env.accounts {
+		predicted, actual := findRefusal(prediction, account), findRefusal(result, account)
+		if (predicted == nil) != (actual == nil) {
+			s.report(dryRunPredictsRollback, "the dry run refused %v, and the rollback refused %v", predicted, actual)
+		}
+	}
+}
+
+// findRefusal returns the result of an account if the rollback reports that it is not restored.
+func findRefusal(result *adminv1.Rollback, account string) *adminv1.Rollback_Member {
+	for _, member := range result.GetMembers() {
+		if member.GetAccount() == account && member.GetState() != "restored" {
+			return member
+		}
+	}
+	return nil
+}
+
+// checkRollback checks and records a rollback that started from the state in current.
+func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rollback, succeeded bool) {
+	for n, account := range s.env.accounts {
+		if !slices.Contains(r.clusters, n) || slices.Contains(r.restored, n) {
+			s.requireState(nonMemberIsUnchanged, current, n)
+			continue
+		}
+		for k := range r.before[n] {
+			if current[n][k] != nil && s.live[n][k][uidPath] != current[n][k][uidPath] {
+				s.fail(existingResourceSurvives, "%s in %s was deleted", k, account)
+			}
+		}
+		plan, refusal := planRollback(s.history, r, n, current[n]), findRefusal(result, account)
+		switch {
+		case refusal == nil && len(plan.conflicts) > 0:
+			s.fail(rollbackRefusesEdits, "%s is reported as restored, although %v", account, plan.conflicts)
+		case refusal == nil:
+			for _, k := range s.random.kinds {
+				s.requireMatch(rollbackRestores, n, k, plan.want[k], plan.mismatches(k, s.live[n][k]))
+			}
+			r.restored = append(r.restored, n)
+		case len(plan.conflicts) == 0 && !plan.mayRefuse:
+			s.fail(rollbackSucceeds, "there is no conflict, but the result is %v", refusal)
+		default:
+			s.requireState(rollbackIsAllOrNothing, current, n)
+		}
+	}
+	if r.isIncomplete = len(r.restored) < len(r.clusters); r.isIncomplete == succeeded {
+		s.fail(rollbackResultIsTrue, "success is %t, but the result is %v", succeeded, result)
+	}
+	if succeeded {
+		s.history = slices.DeleteFunc(s.history, func(other *record) bool { return other == r })
+	}
+}

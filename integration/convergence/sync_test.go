@@ -1,0 +1,67 @@
+package convergence
+
+import (
+	"slices"
+
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
+)
+
+func syncStep(s *sequence) {
+	if !s.hasDesiredState() {
+		return
+	}
+	hasOtherRoute := slices.ContainsFunc(s.history, func(r *record) bool { return r.route == otherRoute })
+	run := syncRun{s: s, overwrite: hasOtherRoute && s.random.chance(40)}
+	arguments, response := "group sync "+s.name+textIf(run.overwrite, " --overwrite"), &adminv1.SyncGroupResponse{}
+	err := s.admin.runCLI(response, arguments)
+	s.logStep("%s%s", arguments, textIf(err != nil, " (fails)"))
+	run.before, run.succeeded = s.refresh(), err == nil
+	s.requireContained(run.before, s.members)
+	mayFail := false
+	for _, n := range s.members {
+		for _, k := range s.random.kinds {
+			mayFail = run.checkResource(n, k) || mayFail
+		}
+	}
+	switch {
+	case err != nil && !mayFail:
+		s.fail(syncSucceeds, "%v: %v", err, response)
+	case err == nil && len(response.GetOutdated()) > 0:
+		s.report(syncSuccessIsTrue, "the exit code is 0, but the sync skipped %v", response.GetOutdated())
+	}
+}
+
+// syncRun is a sync that has ended.
+type syncRun struct {
+	s                    *sequence
+	before               snapshot
+	overwrite, succeeded bool
+}
+
+// checkResource checks and records what the sync did to a resource. It reports whether the resource is a valid reason
+// for the sync to fail.
+func (r syncRun) checkResource(n int, k kind) (mayFail bool) {
+	s := r.s
+	desired, before := s.history.desired(k), r.before[n][k]
+	if desired.stated == nil {
+		return desired.isUnknown
+	}
+	newer, changed := s.history.after(desired.source).lastDeploy(n, k), s.live[n][k].differing(before)
+	isProtected := newer != nil && newer.route == otherRoute && !r.overwrite
+	// A sync may repair the resource if the newer deploy has been deleted, or agrees with the desired state.
+	if isProtected && before != nil && len(newer.after[n].driftFrom(k, desired.stated)) > 0 {
+		s.requireMatch(syncKeepsNewerDeploy, n, k, before, changed)
+	}
+	lacking := s.live[n].driftFrom(k, desired.stated)
+	if r.succeeded {
+		s.requireMatch(syncSuccessIsTrue, n, k, desired.stated, lacking)
+		if !isProtected {
+			s.requireDroppedKey(n, k, desired.stated)
+		}
+	}
+	if len(changed) > 0 {
+		s.history = append(s.history, &record{route: syncRoute, clusters: []int{n},
+			change: change{verb: deployVerb, stated: map[kind]fields{k: desired.stated}}})
+	}
+	return isProtected || before != nil && slices.ContainsFunc(lacking, s.mayLose)
+}
