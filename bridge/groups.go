@@ -59,6 +59,7 @@ func (b *Bridge) newGroups() *group.Groups {
 			}},
 		Journal:        b.store,
 		History:        b.store,
+		Operations:     b.store,
 		DesiredState:   b.store,
 		DescribeFreeze: b.freezes.DescribeFreeze,
 		Encrypter:      b.keyring,

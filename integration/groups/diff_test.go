@@ -176,7 +176,7 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: ada}]
 	x.expect(t, "", drift, 1, account(0)+"image 2.4.0 → hotfix by kubectl-set\n", account(0)+"subjects[bob] (none) →",
 		account(1)+"replicas 2 → 5 by kubectl\n", account(1)+"data.password changed by kubectl-patch\n",
 		account(1)+"data.level info → (none)\n", account(2)+"missing\n",
-		account(2)+"hostNetwork false → true by kubectl-patch\n", "run the pipeline again", "!hunter", "!aHVudGVy")
+		account(2)+"hostNetwork false → true by kubectl-patch\n", "sync edits --overwrite", "!hunter", "!aHVudGVy")
 	x.expect(t, "", drift+" --account "+x.env.Clusters[2].Account, 1, "1 cluster: missing", "!hotfix")
 	x.expect(t, "", drift+" --account nobody", 5, "not a member")
 	if output := x.kubectl(t, 0, "", in+"get deployment web -o wide"); !strings.Contains(output, "hotfix") {

@@ -287,7 +287,7 @@ func (s *fixture) testSync(t *testing.T) {
 	must.NoError(t, err)
 	for _, dryRun := range []bool{true, false} {
 		response, err := admin.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: groupName,
-			DryRun: dryRun}))
+			DryRun: dryRun, Overwrite: true}))
 		must.NoError(t, err)
 		outOfSync := map[string]string{}
 		for _, a := range response.Msg.GetAccounts() {

@@ -54,11 +54,6 @@ func (p *syncPage) IsInSync() bool {
 	return p.InSyncCount > 0 && p.ResourceCount > 0 && len(p.Changes)+len(p.Problems)+len(p.Skipped) == 0
 }
 
-// HasUpdates reports whether the sync would change a resource that exists.
-func (p *syncPage) HasUpdates() bool {
-	return slices.ContainsFunc(p.Changes, func(row syncRow) bool { return row.Result == updateResult })
-}
-
 // handlePreviewSync dry-runs a sync, and asks the user to confirm its changes.
 func (c *Console) handlePreviewSync(req *pageRequest) error {
 	name := req.PathValue("name")
@@ -108,13 +103,15 @@ func (c *Console) syncGroup(req *pageRequest, request *adminv1.SyncGroupRequest,
 func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 	p.RolloutID, p.ErrorMessage, p.ResourceCount = r.GetRolloutId(), r.GetError(), int(r.GetObjects())
 	for _, key := range r.GetOutdated() {
-		p.Skipped = append(p.Skipped, skippedResource{formatResourceKey(key), cmp.Or(r.GetOutdatedCauses()[key],
-			"it changed after its last deploy, or no member runs it; deploy the version that you want")})
+		p.Skipped = append(p.Skipped, skippedResource{formatResourceKey(key), r.GetOutdatedCauses()[key]})
 	}
 	changes, problems := map[syncOutcome][]string{}, map[syncOutcome][]string{}
 	for _, a := range r.GetAccounts() {
 		hasChange := false
 		for _, l := range a.GetLacked() {
+			if l.GetProblemCode() == string(reasoncode.Outdated) {
+				continue // Skipped lists the resource.
+			}
 			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l)}, problems
 			if l.GetProblem() == "" {
 				outcome.result, members, hasChange = updateResult, changes, true

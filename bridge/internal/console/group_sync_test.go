@@ -28,6 +28,14 @@ var driftClusterCount = flag.Int("drift-clusters", 5, "number of fake clusters i
 const settingsManifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"},` +
 	`"data":{"color":"blue"}}`
 
+// olderSettings returns the ConfigMap as a deploy has left it long ago.
+func olderSettings(color string) string {
+	return strings.NewReplacer("blue", color, `"name"`, `"managedFields":[{"manager":"kubectl","operation":"Apply",`+
+		`"time":"2020-01-01T00:00:00Z","fieldsV1":{"f:data":{"f:color":{}}}}],"name"`).Replace(settingsManifest)
+}
+
+func (f *fixture) expireRollouts() { f.db.Exec(f.t, `DELETE FROM fairlead_group_change`) }
+
 // fakeConfigMaps is a fleet of fake clusters that each store one ConfigMap.
 type fakeConfigMaps struct {
 	names []string
@@ -121,8 +129,9 @@ func TestDriftAndSync_FoldClustersAndNeverHideUncheckedOnes(t *testing.T) {
 
 	// The first fifth of the clusters has another version. Two more lack the resource, and one of them rejects it.
 	changed, missing, rejecting := clusters.names[:n/5], clusters.names[n/5], clusters.names[n/5+1]
+	f.expireRollouts()
 	for _, name := range changed {
-		clusters.live.Store(name, strings.Replace(settingsManifest, "blue", "<b>red</b>", 1))
+		clusters.live.Store(name, olderSettings("<b>red</b>"))
 	}
 	clusters.live.Delete(missing)
 	clusters.live.Delete(rejecting)
@@ -254,8 +263,12 @@ func TestSyncPreview_ShowsFieldsThatUpdatesOverwrite(t *testing.T) {
 		http.StatusOK, "Planned changes", "to create", "!>created<")
 
 	clusters.live.Delete(clusters.names[0])
-	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "Create", "!overwrites")
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "Create", "!skipped")
 	clusters.live.Store(clusters.names[1], strings.Replace(settingsManifest, "blue", "red", 1))
-	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "overwrites changes that were made directly",
-		"data.color", "live <del>red</del> after the sync <ins>blue</ins>")
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "changed in the cluster: data.color",
+		"--overwrite", "The sync changes 1 cluster", "No change is needed in 1 cluster")
+	f.expireRollouts()
+	clusters.live.Store(clusters.names[1], olderSettings("red"))
+	operator.expectGet("/console/groups/shops/sync", http.StatusOK, "data.color",
+		"live <del>red</del> after the sync <ins>blue</ins>")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
@@ -112,7 +113,8 @@ func TestAdmission_SyncDryRunPredictsRejection(t *testing.T) {
 			w.kubectl("shop-01", inNamespace("delete deployment web"))
 			w.kubectl("shop-02", inNamespace("delete deployment web"))
 			obstruct(w)
-			predicted, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, true)
+			predicted, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: "shops", DryRun: true})
 			must.NoError(t, err)
 			expectText(t, predicted.Error, want)
 			if len(w.journal) != 1 {

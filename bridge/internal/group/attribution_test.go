@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
@@ -59,7 +60,7 @@ func TestGroups_AttributeMemberOperationsToGroup(t *testing.T) {
 			return err
 		}},
 		"sync": {"shops", func(ctx context.Context, g *Groups) error {
-			_, err := g.Syncer.Sync(ctx, allVisible, "shops", nil, false)
+			_, err := g.Syncer.Sync(ctx, allVisible, syncer.Request{Group: "shops"})
 			return err
 		}},
 	} {

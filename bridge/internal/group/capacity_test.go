@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
@@ -215,12 +216,11 @@ func TestAdmit_BlockedChangesLeaveRoomForReads(t *testing.T) {
 
 func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
 	for busyFor, want := range map[time.Duration]string{
-		2 * member.ReadTimeout: "[" + webKey + "] <nil>", 2 * member.OperationQueueTimeout: "busy with other groups",
+		2 * member.ReadTimeout: "changed in the cluster", 2 * member.OperationQueueTimeout: "busy with other groups",
 	} {
 		runWithFixture(t, busyFor.String(), func(t *testing.T, w *fixture) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			w.mustRollOut(t, deployStage(applyWeb("2")))
-			w.addMember()
 			g, once := w.groups(), map[string]*sync.Once{"shop-00": {}, "shop-01": {}}
 			for account := range once {
 				w.kubectl(account, undoWeb())
@@ -235,9 +235,9 @@ func TestSync_DoesNotSkipDryRunsWhenBusy(t *testing.T) {
 				}
 				return nil, "", nil
 			}
-			result, err := g.Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
-			expectText(t, fmt.Sprint(result.OutdatedKeys, " ", err), want)
-			w.expect(t, webKey, "1 1 2 -", imageField)
+			result, err := g.Syncer.Sync(t.Context(), allVisible, syncer.Request{Group: "shops"})
+			expectText(t, fmt.Sprint(result, err), want)
+			w.expect(t, webKey, "1 1 2", imageField)
 			time.Sleep(busyFor)
 		})
 	}

@@ -47,6 +47,8 @@ type fixture struct {
 	fakeDatabase
 	clusters map[string]*fakeCluster
 	frozen   map[string]string
+	// operations is the operation history, oldest first.
+	operations []store.Operation
 	// These are the counts that the circuit breaker reads, and the number of times that it was reset.
 	changedAccounts, failingAccounts, breakerResets int
 	// changed lists the members that received a change, in order, and dryRuns lists the members that received a dry
@@ -162,6 +164,7 @@ func (b *fakeBridge) groupsWithMetrics(metrics *prometheus.Registry) *Groups {
 		Breaker:      registry.NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
+		Operations:   b,
 		Encrypter:    noopEncrypter{},
 		DescribeFreeze: func(name string) (freeze string) {
 			b.withLock(func() { freeze = b.frozen[name] })

@@ -36,6 +36,7 @@ type Options struct {
 	Journal        journal.Store
 	DesiredState   desired.Store
 	History        rolloutstatus.HistoryStore
+	Operations     syncer.OperationStore
 	// Cache and HealthPolicy may be nil.
 	Cache        query.Cache
 	HealthPolicy readiness.PolicyFunc
@@ -86,8 +87,8 @@ func New(opts Options) *Groups {
 	g.deployer = deploy.New(deploy.Options{Directory: g.Directory, Guard: g.Guard, Pool: g.pool, Journal: g.journal,
 		DesiredState: desiredState, Supervisor: g.Supervisor, Restorer: g.Restorer, Checker: checker,
 		HealthPolicy: opts.HealthPolicy, Log: opts.Log}, opts.Metrics)
-	g.Syncer = &syncer.Syncer{Directory: g.Directory, Pool: g.pool, DesiredState: desiredState, Deployer: g.deployer,
-		Jobs: job.NewRunner(), Log: opts.Log}
+	g.Syncer = &syncer.Syncer{Directory: g.Directory, Comparer: g.Comparer, Journal: g.journal,
+		Operations: opts.Operations, Deployer: g.deployer, Jobs: job.NewRunner(), Log: opts.Log}
 	return g
 }
 

@@ -288,7 +288,8 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 			return nil, "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
-			got, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", []string{"shop-01"}, dryRun)
+			got, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: "shops", Accounts: []string{"shop-01"}, DryRun: dryRun})
 			must.NoError(t, err)
 			if diff := cmp.Diff(want, got.Accounts); diff != "" {
 				t.Errorf("dry run %t (-want +got):\n%s", dryRun, diff)

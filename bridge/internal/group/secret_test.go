@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 	"github.com/fairlead/fairlead/bridge/internal/readiness"
 	"github.com/fairlead/fairlead/internal/testing/must"
@@ -115,7 +116,8 @@ func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
 			return serverError("Forbidden", "a webhook denied "+secretValue), "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: "shops", DryRun: dryRun})
 			if text := fmt.Sprint(result); err != nil || strings.Contains(text, secretValue) ||
 				!strings.Contains(text, "Forbidden") {
 				t.Errorf("dry run %t: %s, %v", dryRun, text, err)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -14,7 +15,8 @@ func TestSync_NamesCauseOfOutdatedState(t *testing.T) {
 		w.kubectl("shop-01", applyWeb("hotfix"))
 		w.rollBack(t, restore.RollbackOptions{})
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: "shops", DryRun: dryRun})
 			must.NoError(t, err)
 			if len(result.OutdatedKeys) != 1 {
 				t.Fatalf("got the outdated keys %q, want one", result.OutdatedKeys)

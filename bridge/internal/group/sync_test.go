@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +26,7 @@ func applyConfigMapOp(name, value string) *linkv1.Operation {
 func (w *fixture) sync(t *testing.T) syncer.Result {
 	t.Helper()
 	w.withLock(func() { w.changed = nil })
-	result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
+	result, err := w.groups().Syncer.Sync(t.Context(), allVisible, syncer.Request{Group: "shops"})
 	must.NoError(t, err)
 	return result
 }
@@ -43,26 +42,30 @@ func (w *fixture) expectIdleSync(t *testing.T, outdated ...string) {
 func TestSync_RestoresDesiredState(t *testing.T) {
 	withFixture(t, func(t *testing.T, w *fixture) {
 		for _, c := range []command{
-			applyWeb("1"), applyCommand(configMap("b", "1")), applyCommand(configMap("b", "2")),
-			applyCommand(configMap("c", "1")),
+			applyWeb("1"), applyCommand(configMap("b", "1")), applyCommand(configMap("c", "1")),
 			applyCommand(configMap("d", "1")), inNamespace("scale deployment/web --replicas=4"),
 			inNamespace("delete configMap/c"), inNamespace("patch configMap d --type merge --patch {}"),
 		} {
 			_, problem := w.run(t, c.op(), true)
 			expectText(t, problem, "")
 		}
-		w.kubectl("shop-00", applyCommand(configMap("b", "1")))
+		w.deployWithout(t, "shop-00", applyCommand(configMap("b", "2")))
 		w.kubectl("shop-01", inNamespace("delete deployment/web"))
 		w.setConnected("shop-02", false)
 		w.changed, w.specs[0].SkipAbsent = nil, true
 		want := syncer.Result{ObjectCount: 3, OutdatedKeys: []string{"configmap/n/d"}, Accounts: []syncer.AccountResult{
-			{Account: "shop-00", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: "configmap/n/b"}}},
+			{Account: "shop-00", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: "configmap/n/b", Differs: true}}},
 			{Account: "shop-01", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey, Missing: true}}},
 			{Account: "shop-02", OutOfSyncObjects: []syncer.OutOfSyncObject{{Key: webKey,
 				ProblemCode: reasoncode.Disconnected, Problem: "its agent is not connected"}}},
 		}}
+		for i, a := range want.Accounts {
+			want.Accounts[i].OutOfSyncObjects = append(a.OutOfSyncObjects, syncer.OutOfSyncObject{Key: "configmap/n/d",
+				ProblemCode: reasoncode.Outdated, Problem: "skipped: its stored state is outdated"})
+		}
 		for _, dryRun := range []bool{true, false} {
-			result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, dryRun)
+			result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: "shops", DryRun: dryRun})
 			expectText(t, result.OutdatedCauses["configmap/n/d"], "(patch) changed it without a manifest")
 			want.OutdatedCauses = map[string]string{"configmap/n/d": result.OutdatedCauses["configmap/n/d"]}
 			if diff := cmp.Diff(want, result); diff != "" || err != nil || dryRun && len(w.changed) > 0 {
@@ -74,7 +77,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 		}
 		w.expect(t, webKey, "4 4 4", replicasField)
 		w.expect(t, "configmap/n/b", "2 2 2", dataField)
-		result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", []string{"shop-01"}, true)
+		result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+			syncer.Request{Group: "shops", Accounts: []string{"shop-01"}, DryRun: true})
 		if len(result.Accounts) != 1 || err != nil {
 			t.Errorf("%+v, %v", result, err)
 		}
@@ -82,8 +86,8 @@ func TestSync_RestoresDesiredState(t *testing.T) {
 			group, account string
 			want           error
 		}{{"x", "shop-01", registry.ErrNoGroup}, {"shops", "x", registry.ErrNoMember}} {
-			if _, err := w.groups().Syncer.Sync(t.Context(), allVisible, c.group, []string{c.account},
-				true); !errors.Is(err, c.want) {
+			if _, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+				syncer.Request{Group: c.group, Accounts: []string{c.account}, DryRun: true}); !errors.Is(err, c.want) {
 				t.Error(err)
 			}
 		}
@@ -112,30 +116,6 @@ func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
 			w.expect(t, webKey, "2 2 2", imageField)
 		})
 	}
-}
-
-func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
-	for name, lagging := range map[string]string{"no member runs it": "", "a minority runs it": "shop-02"} {
-		runWithFixture(t, name, func(t *testing.T, w *fixture) {
-			w.mustRollOut(t, deployStage(applyWeb("1")))
-			backup := maps.Clone(w.desired)
-			w.mustRollOut(t, deployStage(applyWeb("2")))
-			w.kubectl(lagging, applyWeb("1"))
-			w.desired = backup
-			w.addMember()
-			w.expectIdleSync(t, webKey)
-		})
-	}
-}
-
-func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
-	withFixture(t, func(t *testing.T, w *fixture) {
-		w.mustRollOut(t, deployStage(applyWeb("1")))
-		w.mustRollOut(t, deployStage(applyWeb("2")))
-		w.kubectl("*", undoWeb()) // An undo keeps the last applied configuration.
-		w.addMember()
-		w.expectIdleSync(t, webKey)
-	})
 }
 
 func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
@@ -207,7 +187,7 @@ func TestSync_YieldsToNewerDeploy(t *testing.T) {
 		w.setBehavior("shop-03", crashingImage)
 		synced := make(chan syncer.Result, 1)
 		go func() {
-			result, _ := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", nil, false)
+			result, _ := w.groups().Syncer.Sync(t.Context(), allVisible, syncer.Request{Group: "shops"})
 			synced <- result
 		}()
 		time.Sleep(10 * time.Second)
@@ -231,8 +211,7 @@ func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
 			return nil, "", nil
 		}
 		_, err := w.groups().Syncer.Sync(call.WithCaller(t.Context(), call.Caller{User: "grace"}), allVisible,
-			"shops", nil,
-			false)
+			syncer.Request{Group: "shops"})
 		must.NoError(t, err)
 		w.expect(t, webKey, "4 4 4 4", replicasField)
 	})

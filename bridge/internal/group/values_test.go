@@ -188,7 +188,7 @@ func TestSync_SubstitutesCurrentValues(t *testing.T) {
 		expectText(t, w.sync(t).Error, `no longer sets "substitute: true"`)
 		w.specs[0].Substitute = true
 		w.kubectl("*", applyWeb("deployed-through-the-members"))
-		w.expectIdleSync(t, webKey)
+		w.expectSync(t, "ConcurrentChange ConcurrentChange ConcurrentChange ConcurrentChange")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus"
+	"github.com/fairlead/fairlead/bridge/internal/group/syncer"
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
@@ -138,7 +139,8 @@ func TestSync_KeepsWaveSettingsWithoutCanary(t *testing.T) {
 		canary := chosenWave("shop-00")
 		canary.Soak = 10 * time.Minute
 		w.specs[0].Waves = []groupspec.Wave{canary, {Share: 1, Soak: time.Minute}}
-		result, err := w.groups().Syncer.Sync(t.Context(), allVisible, "shops", []string{"shop-03"}, false)
+		result, err := w.groups().Syncer.Sync(t.Context(), allVisible,
+			syncer.Request{Group: "shops", Accounts: []string{"shop-03"}})
 		must.NoError(t, err)
 		expectText(t, result.Error, "")
 		status := w.newestRollout(t)

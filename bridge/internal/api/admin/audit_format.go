@@ -72,7 +72,11 @@ func describeRequest(procedure string, request any) (action, target, detail stri
 	case *adminv1.DeleteGroupRequest:
 		return "group.delete", m.GetName(), ""
 	case *adminv1.SyncGroupRequest:
-		return "group.sync", m.GetGroup(), fmt.Sprintf("accounts=%s dryRun=%t", join(m.GetAccounts()), m.GetDryRun())
+		options := "accounts=" + join(m.GetAccounts())
+		if m.GetOverwrite() {
+			options += " overwrite=true"
+		}
+		return "group.sync", m.GetGroup(), fmt.Sprintf("%s dryRun=%t", options, m.GetDryRun())
 	case *adminv1.GetGroupDriftRequest:
 		return "group.drift", m.GetGroup(), "accounts=" + join(m.GetAccounts())
 	case *adminv1.AbortRolloutsRequest:

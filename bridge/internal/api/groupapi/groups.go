@@ -98,6 +98,8 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	}
 	caller := admin.CallerFromContext(ctx)
 	ctx = withCaller(ctx)
+	request := syncer.Request{Group: m.GetGroup(), Accounts: m.GetAccounts(), DryRun: m.GetDryRun(),
+		Overwrite: m.GetOverwrite()}
 	var rolloutID string
 	var result syncer.Result
 	var err error
@@ -105,11 +107,10 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	case m.GetNoWait() && m.GetDryRun():
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no_wait cannot be combined with dry_run"))
 	case m.GetNoWait():
-		rolloutID, result, err = g.Groups.Syncer.Start(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(),
-			m.GetAccounts(), caller.Invalidated)
+		rolloutID, result, err = g.Groups.Syncer.Start(ctx, admin.VisibilityFromContext(ctx), request,
+			caller.Invalidated)
 	default:
-		result, err = g.Groups.Syncer.Sync(ctx, admin.VisibilityFromContext(ctx), m.GetGroup(), m.GetAccounts(),
-			m.GetDryRun())
+		result, err = g.Groups.Syncer.Sync(ctx, admin.VisibilityFromContext(ctx), request)
 	}
 	switch {
 	case errors.Is(err, registry.ErrNoGroup), errors.Is(err, registry.ErrNoMember):
@@ -120,12 +121,16 @@ func (g *GroupsHandler) SyncGroup(ctx context.Context,
 	response := &adminv1.SyncGroupResponse{
 		Objects: uint32(result.ObjectCount), Outdated: result.OutdatedKeys, Error: result.Error,
 		OutdatedCauses: result.OutdatedCauses, RolloutId: rolloutID, ErrorCode: string(result.ErrorCode),
+		OutdatedCodes: map[string]string{},
+	}
+	for _, key := range result.OutdatedKeys {
+		response.OutdatedCodes[key] = string(reasoncode.Outdated)
 	}
 	for _, s := range result.Accounts {
 		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}
 		for _, l := range s.OutOfSyncObjects {
 			msg.Lacked = append(msg.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Key, Missing: l.Missing,
-				Problem: l.Problem, ProblemCode: string(l.ProblemCode)})
+				Differs: l.Differs, Problem: l.Problem, ProblemCode: string(l.ProblemCode)})
 		}
 		response.Accounts = append(response.Accounts, msg)
 	}

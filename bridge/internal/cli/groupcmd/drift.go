@@ -21,7 +21,7 @@ func groupDriftCommand(o *cmdutil.Options) *cobra.Command {
 image", "kubectl edit" or a deletion. Each line shows the deployed value, the live value, and the
 field manager that changed it. The command changes nothing.
 
-Fields that the manifests do not set are ignored, as are replicas that an autoscaler controls and
+Fields that no deploy has set are ignored, as are replicas that an autoscaler controls and
 the effects of defaults and mutating webhooks.
 
 The exit code is 0 if there is no drift, and 1 if there is drift. It is greater than 1 if an error
@@ -37,9 +37,7 @@ occurred, or if any cluster or resource could not be checked.`,
 				err = o.Print(c.OutOrStdout(), response, func(w io.Writer) {
 					diffcmd.Print(w, response.GetDiff(), "drift", o.IsWide())
 					if response.GetDiff().GetHasChanges() {
-						fmt.Fprintln(w, "To revert a change, run the pipeline again. To keep it, update the manifest first.")
-						fmt.Fprintf(w, "To restore missing resources, run \"fairlead group sync %s\".\n",
-							shell.Quote(args[0]))
+						printDriftAdvice(w, request)
 					}
 				})
 			}
@@ -48,4 +46,14 @@ occurred, or if any cluster or resource could not be checked.`,
 	}
 	drift.Flags().StringArrayVar(&request.Accounts, "account", nil, "check only this account; can be repeated")
 	return drift
+}
+
+// printDriftAdvice prints the commands that sync the accounts that were checked.
+func printDriftAdvice(w io.Writer, request *adminv1.GetGroupDriftRequest) {
+	command := "fairlead group sync " + shell.Quote(request.GetGroup())
+	for _, account := range request.GetAccounts() {
+		command += " --account " + shell.Quote(account)
+	}
+	fmt.Fprintf(w, "To restore the last deployed state, run \"%s --overwrite\".\n", command)
+	fmt.Fprintln(w, "Without --overwrite, a sync keeps manual edits and newer deploys.")
 }

@@ -39,7 +39,7 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 	}{
 		{want: []string{"eu-2\tconfigmap/n/a\tmissing\tcreated", "eu-2\tdeployment/n/b\tdifferent\tupdated",
 			"eu-3\tconfigmap/n/a\tunknown\tits agent is away",
-			"1 of 3 clusters already in sync (2 resources); skipped 3 outdated resources:\n",
+			"0 of 3 clusters already in sync (2 resources); skipped 3 outdated resources:\n",
 			"  deployment/n/old: it changed after its last deploy, or no member runs it; deploy the version that you want",
 			"  service/n/a, service/n/b: its last rollback is incomplete\n"}},
 		{dry: true, want: []string{"missing\twould be created"}},
@@ -47,8 +47,8 @@ func TestPrintSync_ShowsStatusAndResults(t *testing.T) {
 		var out strings.Builder
 		request := &adminv1.SyncGroupRequest{Group: "eu", DryRun: c.dry}
 		printSyncResult(&out, response, request)
-		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "1 cluster ") {
-			t.Errorf("got %v, want an error about 1 cluster", err)
+		if err := syncError(response, request); err == nil || !strings.HasPrefix(err.Error(), "3 clusters ") {
+			t.Errorf("got %v, want an error about 3 clusters", err)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {

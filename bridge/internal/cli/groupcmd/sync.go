@@ -30,12 +30,15 @@ cluster that is out of sync. It then updates those clusters in waves, and waits 
 each wave to become healthy. If the command is interrupted or loses its connection, the rollout
 stops. To follow the progress, run "fairlead group status GROUP --watch" in another terminal.
 
-Outdated resources are skipped. A resource is outdated if it changed after it was last deployed, for
-example because of a patch or a stopped rollout. A resource is also outdated if it no longer runs in
-any member cluster, or if more members run another version. The output names the cause and the next
-step.`,
+A sync creates missing resources and updates those that are older than the group's last deploy. It
+skips manual edits, and changes that are or may be newer, unless you pass --overwrite. It always skips
+resources whose stored state is outdated, for example after a patch or a stopped rollout. The output
+names the cause and the next step.
+
+The exit code is 0 only if no drift remains in the selected clusters, or would remain for --dry-run.`,
 		Example: `  fairlead group sync eu-shops --dry-run
-  fairlead group sync eu-shops --account shop-eu-18`,
+  fairlead group sync eu-shops --account shop-eu-18
+  fairlead group sync eu-shops --account shop-eu-18 --overwrite`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			request.Group = args[0]
@@ -52,6 +55,8 @@ step.`,
 	sync.Flags().StringArrayVar(&request.Accounts, "account", nil, "sync only this account; can be repeated")
 	sync.Flags().BoolVar(&request.DryRun, "dry-run", false,
 		"show what is out of sync and validate it in each cluster, without changing anything")
+	sync.Flags().BoolVar(&request.Overwrite, "overwrite", false,
+		"also replace manual edits and changes that are newer than the group's last deploy")
 	return sync
 }
 
@@ -64,16 +69,16 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 		}
 		return errors.New("sync failed: " + strings.Join(lines, "\n  "))
 	}
-	failed := 0
+	failed, hasProblem := 0, func(l *adminv1.SyncGroupResponse_Lacking) bool { return l.GetProblem() != "" }
 	for _, a := range r.GetAccounts() {
-		if slices.ContainsFunc(a.GetLacked(), func(l *adminv1.SyncGroupResponse_Lacking) bool {
-			return l.GetProblem() != ""
-		}) {
+		// Bridges of release 0.3.0 do not list outdated resources for each account.
+		if len(r.GetOutdated()) > 0 || slices.ContainsFunc(a.GetLacked(), hasProblem) {
 			failed++
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%s of group %s cannot be synced", english.Pluralize(failed, "cluster"), request.GetGroup())
+		return fmt.Errorf("%s of group %s cannot be synced completely", english.Pluralize(failed, "cluster"),
+			request.GetGroup())
 	}
 	return nil
 }
@@ -82,10 +87,13 @@ func syncError(r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) 
 func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1.SyncGroupRequest) {
 	inSync, hasRows := 0, false
 	for _, a := range r.GetAccounts() {
-		if len(a.GetLacked()) == 0 {
+		if len(a.GetLacked())+len(r.GetOutdated()) == 0 {
 			inSync++
 		}
 		for _, l := range a.GetLacked() {
+			if slices.Contains(r.GetOutdated(), l.GetObject()) {
+				continue
+			}
 			if !hasRows {
 				output.PrintRow(w, "ACCOUNT", "RESOURCE", "STATUS", "RESULT")
 				hasRows = true
@@ -96,7 +104,7 @@ func printSyncResult(w io.Writer, r *adminv1.SyncGroupResponse, request *adminv1
 			}
 			switch {
 			case l.GetProblem() != "":
-				if result = l.GetProblem(); !l.GetMissing() {
+				if result = l.GetProblem(); !l.GetMissing() && !l.GetDiffers() {
 					status = "unknown"
 				}
 			case request.GetDryRun():

@@ -1,4 +1,4 @@
-// Package compare compares manifests with live objects, for "fairlead diff" and for drift checks. It changes nothing.
+// Package compare compares manifests with live objects, for "fairlead diff", drift and sync. It changes nothing.
 //
 // A preview does not pass through Clouddriver, so it repeats Clouddriver's versioning and annotations. Check that code
 // when you add a Clouddriver release.

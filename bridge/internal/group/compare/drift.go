@@ -1,8 +1,10 @@
 package compare
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,12 +34,12 @@ var (
 // kedaLabel marks the autoscalers that KEDA creates. KEDA itself scales their targets to zero.
 const kedaLabel = "scaledobject.keda.sh/name"
 
-// deployedObject is an object of the desired state that a drift check covers.
-type deployedObject struct {
+// DeployedObject is an object of the desired state that a drift check covers.
+type DeployedObject struct {
 	*desired.Object
 
-	// problem is why the object cannot be checked in any member.
-	problem string
+	// Problem is why the object cannot be checked in any member.
+	Problem string
 }
 
 // Drift returns the differences between a group's last deployed state and the live objects in the given members. If
@@ -59,125 +61,158 @@ func (cr *Comparer) Drift(ctx context.Context, visible registry.Visibility, name
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
 	defer done()
-	objects, err := cr.loadDeployedObjects(ctx, visible, spec)
+	objects, err := cr.LoadDeployedObjects(ctx, visible, spec)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", name, err)
 	}
+	if len(objects) == 0 {
+		return nil, fmt.Errorf("group %q: %w", name, ErrNothingDeployed)
+	}
+	// Sort by namespace, so that consecutive objects share the list of autoscalers.
+	slices.SortStableFunc(objects, func(a, b *DeployedObject) int {
+		return strings.Compare(a.Step.Ref.Namespace, b.Step.Ref.Namespace)
+	})
 	return run.compare(ctx, driftCommand, func(c *memberComparison) {
 		for _, o := range objects {
 			if c.results = append(c.results,
-				resourceResult{o.Step.Ref, c.checkObject(spec, o)}); c.problem.ReasonCode != "" {
+				resourceResult{o.Step.Ref, c.checkObject(spec, o).Result}); c.problem.ReasonCode != "" {
 				return
 			}
 		}
 	})
 }
 
-// loadDeployedObjects returns the objects of a group's desired state. Of a versioned object, it returns only the
-// version that was deployed last, because Spinnaker disables and deletes the other versions.
-func (cr *Comparer) loadDeployedObjects(ctx context.Context, visible registry.Visibility,
-	spec *groupspec.Spec) ([]deployedObject, error) {
+// LoadDeployedObjects returns the objects of a group's desired state, in the order in which they can be applied.
+func (cr *Comparer) LoadDeployedObjects(ctx context.Context, visible registry.Visibility,
+	spec *groupspec.Spec) ([]*DeployedObject, error) {
 	queryCtx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	rows, err := cr.DesiredState.GroupObjects(queryCtx, spec.Name, store.MaxGroupObjects)
 	if err != nil {
 		return nil, err
 	}
-	var objects []deployedObject
+	var objects []*DeployedObject
 	var outdatedKeys []string
-	seenVersions := map[string]bool{}
-	for _, row := range slices.Backward(rows) {
+	for _, row := range rows {
 		stored, err := cr.DesiredState.Decode(ctx, spec, row)
 		if stored == nil {
 			return nil, fmt.Errorf("resource %s: %w", row.Object, err)
 		}
-		o, base := deployedObject{Object: stored}, stored.Step.Ref
-		if name, _, isVersioned := stored.Step.Manifest.Version(); isVersioned {
-			if base.Name = name; seenVersions[base.Key()] {
-				continue
-			}
-			seenVersions[base.Key()] = true
-		}
+		o := &DeployedObject{Object: stored}
 		switch {
-		case base.IsJobOrPod(): // Only release 0.2.0 stored Jobs and Pods.
+		case o.Step.Ref.IsJobOrPod(): // Only release 0.2.0 stored Jobs and Pods.
 			continue
 		case err != nil:
-			o.problem = err.Error()
+			o.Problem = err.Error()
 		case row.UntrackedChangeCount > 0:
 			outdatedKeys = append(outdatedKeys, row.Object)
 		}
 		objects = append(objects, o)
 	}
+	objects = withoutUnusedVersions(objects)
 	causes := cr.DesiredState.ExplainOutdated(ctx, visible, spec.Name, outdatedKeys)
-	for i, o := range objects {
+	for _, o := range objects {
 		if slices.Contains(outdatedKeys, o.Key) {
-			objects[i].problem = cmp.Or(causes[o.Key], desired.UnknownOutdatedCause)
+			o.Problem = cmp.Or(causes[o.Key], desired.UnknownOutdatedCause)
 		}
 	}
 	if len(rows) >= store.MaxGroupObjects {
-		objects = append(objects, deployedObject{
-			Object: &desired.Object{Step: plan.Step{Ref: plan.Ref{Kind: "*", Name: "*"}}},
-			problem: fmt.Sprintf("only the last %d deployed resources are stored, so older resources may be missing; "+
+		objects = append(objects, &DeployedObject{
+			Object: &desired.Object{Key: "*//*", Step: plan.Step{Ref: plan.Ref{Kind: "*", Name: "*"}}},
+			Problem: fmt.Sprintf("only the last %d deployed resources are stored, so older resources may be missing; "+
 				"deploy fewer resources to each group", store.MaxGroupObjects),
 		})
 	}
-	if len(objects) == 0 {
-		return nil, ErrNothingDeployed
+	// The rows are sorted by their last deploy, so a namespace or a CRD can come after the objects that need it.
+	rank := func(o *DeployedObject) int {
+		if o.Step.Ref.HasKind("namespace", "customResourceDefinition") {
+			return 0
+		}
+		return 1
 	}
-	// Sort by namespace, so that consecutive objects share the list of autoscalers.
-	slices.SortStableFunc(objects, func(a, b deployedObject) int {
-		return strings.Compare(a.Step.Ref.Namespace, b.Step.Ref.Namespace)
-	})
+	slices.SortStableFunc(objects, func(a, b *DeployedObject) int { return rank(a) - rank(b) })
 	return objects, nil
 }
 
+// withoutUnusedVersions removes the earlier versions of versioned objects, which Spinnaker disables and deletes. It
+// keeps a ConfigMap or a Secret that a current manifest names. objects must be in the order of their last deploy.
+func withoutUnusedVersions(objects []*DeployedObject) []*DeployedObject {
+	newest, isEarlier := map[string]*DeployedObject{}, map[*DeployedObject]bool{}
+	for _, o := range objects {
+		if base := o.Step.Ref; o.Step.Manifest.IsVersioned() {
+			base.Name, _, _ = o.Step.Manifest.Version()
+			isEarlier[newest[base.Key()]] = true
+			newest[base.Key()] = o
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(objects), func(o *DeployedObject) bool {
+		ref := o.Step.Ref
+		isUser := func(user *DeployedObject) bool {
+			return !isEarlier[user] && user.Step.Ref.Namespace == ref.Namespace &&
+				bytes.Contains(plan.Manifests(user.Step.Op), []byte(`"`+ref.Name+`"`))
+		}
+		return isEarlier[o] && !(ref.HasKind("configMap", "secret") && slices.ContainsFunc(objects, isUser))
+	})
+}
+
 // checkObject compares one deployed object with its live object. It needs one read if the object has not drifted.
-func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) diff.Result {
-	if o.problem != "" {
-		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.Outdated, Note: o.problem}
+func (c *memberComparison) checkObject(spec *groupspec.Spec, o *DeployedObject) Difference {
+	unknown := func(code reasoncode.Code, note string) Difference {
+		return Difference{Object: o, Result: diff.Result{Action: diff.Unknown, ReasonCode: code, Note: note}}
+	}
+	if o.Problem != "" {
+		return unknown(reasoncode.Outdated, o.Problem)
 	}
 	step, err := c.comparer.DesiredState.StepFor(c.ctx, spec, o.Object, c.member)
 	if err != nil {
-		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.SubstitutionFailed, Note: err.Error()}
+		return unknown(reasoncode.SubstitutionFailed, err.Error())
 	}
 	if err := c.comparer.Directory.ValidateScope(c.ctx, c.member, o.Plan); err != nil {
-		return diff.Result{Action: diff.Unknown, ReasonCode: reasoncode.OutOfScope, Note: err.Error()}
+		return unknown(reasoncode.OutOfScope, err.Error())
 	}
-	get := member.NewGet(step.Ref)
+	d, get := Difference{Object: o, Step: step, Replicas: o.Replicas}, member.NewGet(step.Ref)
 	get.ManagedFields = true
-	live, a := c.client.GetObject(c.ctx, c.member, get)
-	switch {
+	switch live, a := c.client.InVersionOf(step.Manifest).GetObject(c.ctx, c.member, get); {
 	case !a.OK():
-		return c.recordFailure(a, step.MayTouchSecret)
+		d.Result = c.recordFailure(a, step.MayTouchSecret)
 	case live == nil:
-		return diff.Result{Action: diff.Missing}
+		d.Action = diff.Missing
 	case live.NestedObject("metadata")["deletionTimestamp"] != nil:
-		return diff.Result{Action: diff.Missing, Note: "being deleted"}
+		d.Action, d.Note, d.IsTerminating = diff.Missing, "being deleted", true
+	default:
+		d.Result = c.checkFields(&d, live)
 	}
-	manifest, a := c.withoutControlledFields(o, step, live)
+	return d
+}
+
+// checkFields returns the result for an object that exists, and adds the details to d.
+func (c *memberComparison) checkFields(d *Difference, live plan.Object) diff.Result {
+	step, origins := d.Step, diff.NewOrigins(live, d.Step.Op)
+	manifest, a := c.resolveReplicas(d, live, origins)
 	if !a.OK() {
 		return c.recordFailure(a, false)
 	}
-	if !diff.MayHaveDrifted(manifest, live) {
+	if !diff.MayHaveDrifted(manifest, live) && !origins.MayHaveDroppedFields(manifest) {
 		return diff.Result{Action: diff.Unchanged}
 	}
 	expected, a := c.dryRunManifest(step, manifest)
-	if a.IsDisconnected() || c.ctx.Err() != nil {
+	if a.IsDisconnected() || errors.Is(a.Err, member.ErrBusy) || c.ctx.Err() != nil {
 		return c.recordFailure(a, step.MayTouchSecret)
 	}
-	drift, wasApplied := diff.Drift(manifest, expected, live), o.WasAppliedTo(live, step.Manifest)
+	drift := origins.WithDroppedFields(diff.Drift(manifest, expected, live), expected)
 	r := diff.Result{Action: diff.Updated}
+	d.HasEarlierValues = d.Object.HasEarlierValues(live, step.Manifest)
 	switch {
 	case drift.IsEmpty() && expected == nil:
 		// Only a dry run shows whether the API server omits a zero value, or someone has removed the value.
 		r = c.recordFailure(a, step.MayTouchSecret)
 		r.Note = "the dry run failed: " + r.Note
 		return r
-	case !wasApplied && live.LastApplied() != nil && o.WithEarlierValues(live) != nil:
+	case d.HasEarlierValues && live.LastApplied() != nil:
 		r.Note = "deployed with other values than the group has now"
 	case expected == nil:
 		r.Note = diff.NoteFromManifest
-	case wasApplied && drift.MayHaveCreationChanges():
+	case drift.MayHaveCreationChanges() && diff.HasContent(live, step.Manifest):
 		if created, a := c.dryRunManifest(step, withUnusedName(manifest)); a.OK() {
 			drift = drift.WithoutCreationChanges(created)
 		} else {
@@ -186,6 +221,10 @@ func (c *memberComparison) checkObject(spec *groupspec.Spec, o deployedObject) d
 	}
 	if drift.IsEmpty() {
 		return diff.Result{Action: diff.Unchanged}
+	}
+	d.LiveRef, d.Fingerprint, d.Writes = live.Ref(), live.Fingerprint(), origins.Writes(drift)
+	if expected != nil && !diff.HasStrategy(manifest, "recreate") {
+		d.Unrepaired = diff.Drift(manifest, expected, expected).Changes(diff.Public)
 	}
 	r.Changes = drift.Changes(diff.Privileged)
 	return r
@@ -214,25 +253,28 @@ func withUnusedName(manifest plan.Object) plan.Object {
 	return renamed
 }
 
-// withoutControlledFields returns a step's manifest without the fields that a controller is meant to change. If the
-// object was scaled through the group, the manifest has those replicas.
-func (c *memberComparison) withoutControlledFields(o deployedObject, step plan.Step, live plan.Object) (plan.Object,
+// resolveReplicas returns the manifest with the replicas that the object should have: the live replicas if they are
+// controlled in the cluster, or else those of a scale through the group. It updates d.Manifest and d.Replicas to match.
+func (c *memberComparison) resolveReplicas(d *Difference, live plan.Object, origins diff.Origins) (plan.Object,
 	member.Result) {
-	manifest, a := diff.Clone(step.Manifest), member.Success(c.member)
-	if step.Ref.HasKind("clusterRole") && manifest["aggregationRule"] != nil {
-		delete(manifest, "rules")
+	manifest, a := d.Step.Manifest, member.Success(c.member)
+	applySetsReplicas := manifest.NestedObject("spec")["replicas"] != nil || origins.HasDeployedReplicas()
+	if d.Replicas != nil {
+		manifest = manifest.WithReplicas(int64(*d.Replicas))
 	}
-	if o.Replicas != nil {
-		manifest = manifest.WithReplicas(int64(*o.Replicas))
-	}
-	spec := manifest.NestedObject("spec")
-	replicas := diff.Drift(plan.Object{"spec": map[string]any{"replicas": spec["replicas"]}}, nil, live)
-	isControlled := o.Replicas == nil && plan.UsesSourceCapacity(step)
-	if !isControlled && !replicas.IsEmpty() {
-		isControlled, a = c.isAutoscaled(live, replicas.Changes(diff.Privileged)[0].Manager)
+	number, _ := live.NestedObject("spec")["replicas"].(json.Number)
+	replicas, err := number.Int64()
+	wanted, isControlled := strings.TrimSuffix(fmt.Sprint(manifest.NestedObject("spec")["replicas"]), ".0"), false
+	if err == nil && wanted != number.String() && (applySetsReplicas || d.Replicas != nil) {
+		if isControlled = d.Replicas == nil && plan.UsesSourceCapacity(d.Step); !isControlled {
+			isControlled, a = c.isAutoscaled(live, origins.ReplicasManager())
+		}
 	}
 	if isControlled {
-		delete(spec, "replicas")
+		manifest, d.Replicas = manifest.WithReplicas(replicas), nil
+	}
+	if applySetsReplicas && (isControlled || d.Replicas != nil) {
+		d.Manifest = manifest
 	}
 	return manifest, a
 }

@@ -3,6 +3,7 @@ package desired
 import (
 	"context"
 	"errors"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -35,7 +36,8 @@ func (s *State) Decode(ctx context.Context, spec *groupspec.Spec,
 	if len(p.Steps) != 1 || p.Steps[0].Manifest == nil {
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
-	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas}
+	o := &Object{Key: row.Object, Plan: p, Step: p.Steps[0], Replicas: row.Replicas,
+		DeployedAt: time.UnixMilli(row.AppliedAt)}
 	if isTemplate {
 		o.template, err = substitution.Parse(p, spec)
 	}
@@ -51,31 +53,22 @@ type Object struct {
 	template *substitution.Template
 	// Replicas is set if the object was scaled after it was deployed.
 	Replicas *int32
+	// DeployedAt is when the manifest was stored, by the database's clock.
+	DeployedAt time.Time
 }
 
-// WasAppliedTo reports whether manifest is the last one that was applied to a live object. manifest is the desired
-// manifest with some member's values, or nil.
-func (o *Object) WasAppliedTo(live, manifest plan.Object) bool {
-	return live != nil && manifest != nil &&
-		(live.WasAppliedFrom(manifest) || plan.UsesSourceCapacity(o.Step) && diff.HasContent(live, manifest))
-}
-
-// WithEarlierValues returns the operation that a live object was applied from, if that was the object's template with
-// other values. Otherwise, it returns nil.
-func (o *Object) WithEarlierValues(live plan.Object) *linkv1.Operation {
-	if o.template == nil || live == nil {
-		return nil
+// HasEarlierValues reports whether a live object was applied from the object's template, but with other values than
+// those in current.
+func (o *Object) HasEarlierValues(live, current plan.Object) bool {
+	if o.template == nil {
+		return false
 	}
 	applied := live.LastApplied()
 	if applied == nil {
 		applied = live
 	}
 	manifest := o.template.WithValuesOf(applied)
-	if !o.WasAppliedTo(live, manifest) {
-		return nil
-	}
-	op, _ := plan.WithManifest(o.Step.Op, manifest) // A decoded manifest can always be encoded.
-	return op
+	return manifest != nil && diff.HasContent(live, manifest) && !diff.Compare(manifest, current).IsEmpty()
 }
 
 // StepFor returns the step that applies a desired object to a member, with the member's current values.

@@ -10,6 +10,7 @@
 //
 // Diffs, drift checks, syncs and rollbacks share this one comparison. edits.go defines the drift that conflicts with a
 // rollback, and revert.go undoes a change. All match the items of lists by the same keys (list_key.go).
+// origin.go finds who wrote a field, and when.
 //
 // Invariants:
 //   - A Change never holds a value of a Secret or of an object that embeds a Secret, and nothing that is derived from

@@ -164,26 +164,6 @@ func EqualIgnoringMetadata(a, b string) bool {
 		jsonEqual(map[string]any(first.Content()), map[string]any(second.Content()))
 }
 
-// WasAppliedFrom reports whether a manifest is the last one that was applied to a live object. Without kubectl's
-// annotation, it reports whether the object has every field of the manifest.
-func (o Object) WasAppliedFrom(manifest Object) bool {
-	applied := o.LastApplied()
-	if applied == nil {
-		return containsFields(map[string]any(o), map[string]any(manifest))
-	}
-	// Ignore the namespace and empty annotations, which kubectl adds before it records a manifest.
-	normalize := func(o Object) map[string]any {
-		o, metadata := maps.Clone(o), maps.Clone(o.NestedObject("metadata"))
-		delete(metadata, "namespace")
-		if len(metadata.NestedObject("annotations")) == 0 {
-			delete(metadata, "annotations")
-		}
-		o["metadata"] = map[string]any(metadata)
-		return o
-	}
-	return jsonEqual(normalize(applied), normalize(manifest))
-}
-
 // jsonEqual reports whether two decoded JSON values are equal. Numbers are compared by value. An empty object differs
 // from a missing object, because an empty selector matches everything.
 func jsonEqual(a, b any) bool {

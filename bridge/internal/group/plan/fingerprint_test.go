@@ -49,34 +49,6 @@ func TestFingerprint_IgnoresWhatControllersChange(t *testing.T) {
 	}
 }
 
-func TestObject_WasAppliedFrom(t *testing.T) {
-	const text = `{"kind":"A","metadata":{"name":"a"},"spec":{"ports":[{"port":80}]}}`
-	object := func(spec string) string { return `{"kind":"A","metadata":{"name":"a"},"spec":` + spec + `}` }
-	annotated := func(applied string) string {
-		return fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},"spec":{"changed":1}}`, LastAppliedAnnotation, applied)
-	}
-	for _, c := range []struct {
-		live string
-		want bool
-	}{
-		{object(`{"ports":[{"port":80,"protocol":"TCP"}],"more":1}`), true},
-		{object(`{"ports":[{"port":80.0}]}`), true},
-		{object(`{"ports":[{"port":81}]}`), false},
-		{object(`{"ports":[{"port":80},{"port":81}]}`), false},
-		{`{"kind":"A"}`, false},
-		{"no JSON", false},
-		{annotated(text), true},
-		{annotated(object(`{"ports":[{"port":80}],"namespaceSelector":{}}`)), false},
-		{annotated(strings.Replace(text, `"name"`, `"annotations":{},"namespace":"n","name"`, 1)), true},
-		{annotated(object(`{"ports":[{"port":80}],"more":1}`)), false},
-	} {
-		live, _ := Decode([]byte(c.live)) // Invalid JSON is a missing object.
-		if got := live.WasAppliedFrom(decode(t, text)); got != c.want {
-			t.Errorf("%s: got %t", c.live, got)
-		}
-	}
-}
-
 func TestSameContent_IgnoresOnlyMetadata(t *testing.T) {
 	const text = `{"metadata":{"name":"a"},"data":{"a":1},"spec":{"volume":{"emptyDir":{}}}}`
 	for other, want := range map[string]bool{

@@ -22,7 +22,7 @@ type syncReply struct {
 
 // Start starts a sync, and returns the ID of its rollout once the rollout is in the journal. If the sync ends without
 // a rollout, Start returns its result instead. The sync continues after ctx is done, and stops if revoked is closed.
-func (sy *Syncer) Start(ctx context.Context, visible registry.Visibility, name string, accounts []string,
+func (sy *Syncer) Start(ctx context.Context, visible registry.Visibility, request Request,
 	revoked <-chan struct{}) (rolloutID string, result Result, err error) {
 	replies := make(chan syncReply, 1)
 	var once sync.Once
@@ -40,10 +40,9 @@ func (sy *Syncer) Start(ctx context.Context, visible registry.Visibility, name s
 			}
 			cancel()
 		})
-		res, err := sy.sync(syncCtx, visible, name, accounts, false,
-			func(id string) { reply(syncReply{rolloutID: id}) })
+		res, err := sy.sync(syncCtx, visible, request, func(id string) { reply(syncReply{rolloutID: id}) })
 		if err != nil {
-			sy.Log.Warn("a background sync failed", "group", name, "error", err.Error())
+			sy.Log.Warn("a background sync failed", "group", request.Group, "error", err.Error())
 		}
 		reply(syncReply{result: res, err: err})
 	}

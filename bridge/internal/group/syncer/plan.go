@@ -2,207 +2,172 @@ package syncer
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"sync"
 
-	"github.com/fairlead/fairlead/bridge/internal/group/desired"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/compare"
+	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/member"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/planset"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
-	"github.com/fairlead/fairlead/bridge/internal/store"
 	"github.com/fairlead/fairlead/internal/reasoncode"
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// planner finds the objects that a sync must apply: those that are missing, or were last applied from another
-// manifest. It does not look for drift, which is the job of package compare.
-//
-// The desired state may be out of date: the database may have been restored, or an object may have been changed or
-// deleted through other accounts. A sync therefore applies a stored manifest only under two conditions. At least one
-// member must run that manifest now, and the members that run other versions must not outnumber those that run it.
+// planner decides what one sync applies.
 type planner struct {
-	syncer *Syncer
-	client member.Client
-	spec   *groupspec.Spec
-	// objects lists the desired objects in the order in which they can be applied.
-	objects      []*syncObject
-	outdatedKeys []string
-	// markedKeys has the outdated objects that a rollout of the group has marked as such.
-	markedKeys []string
+	*Syncer
 
-	mu sync.Mutex // guards busyErr and syncObject.stateByMember
-	// busyErr is set if an operation got no capacity. The members that were read then do not represent the group.
-	busyErr error
+	spec *groupspec.Spec
+	// members lists all members of the group, including those that are not synced.
+	members   []string
+	visible   registry.Visibility
+	overwrite bool
 }
 
-// syncObject is a desired object with its state in the members that have been read.
-type syncObject struct {
-	*desired.Object
+// item is an object that is out of sync in one member, or that cannot be checked there.
+type item struct {
+	compare.Difference
 
-	stateByMember map[string]memberObjectState
-}
-
-// memberObjectState is the state of a desired object in one member.
-type memberObjectState struct {
-	// hasDesiredManifest is true if the desired manifest is the last one applied to the object. modified is true if the
-	// object was modified after that apply.
-	hasDesiredManifest, modified bool
-	missing                      bool
-	contentHash                  string
-	replicas                     int64
-	// step is the desired step with the member's values.
-	step plan.Step
-	// appliedOp is the operation that the object was applied from, if that was the desired manifest with the current
-	// or with earlier values.
-	appliedOp *linkv1.Operation
-
+	account string
+	changes []change
+	// releaseID is the rollout that stored the desired manifest, or "" if the journal does not have it.
+	releaseID string
+	// problem is why the object stays out of sync.
 	problem rollout.Problem
-	// skipped is true if the problem does not prevent a sync of the member's other objects.
-	skipped bool
 }
 
-// planSync reads the desired objects in the selected members. An object that is out of sync in any selected member is
-// then read in all members.
-func (sy *Syncer) planSync(ctx context.Context, group string, members, selected []string) (*planner, error) {
-	s := &planner{syncer: sy, client: sy.Pool.Client(group), spec: sy.Directory.FindSpec(group)}
-	if s.spec == nil {
-		return nil, fmt.Errorf("group %q: %w", group, registry.ErrNoGroup)
-	}
-	if err := s.loadDesiredState(ctx, group); err != nil {
+// findItems returns the items of each account, in the order in which they can be applied.
+func (p *planner) findItems(ctx context.Context, accounts []string,
+	objects []*compare.DeployedObject) ([][]*item, error) {
+	differences, err := p.Comparer.Differences(ctx, p.spec, accounts,
+		func(int) []*compare.DeployedObject { return objects })
+	if err != nil {
 		return nil, err
 	}
-	member.ForEach(selected, func(_ int, account string) { s.readObjects(ctx, account, s.objects) })
-	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *syncObject) bool {
-		return o.countMembers(func(state memberObjectState) bool {
-			return !state.hasDesiredManifest && state.problem.ReasonCode == ""
-		}) == 0
-	})
-	member.ForEach(members, func(_ int, account string) {
-		if !slices.Contains(selected, account) {
-			s.readObjects(ctx, account, needed)
+	items, byObject := make([][]*item, len(accounts)), map[string][]*item{}
+	for i, account := range accounts {
+		var unordered []*item
+		for _, d := range differences[i] {
+			it := &item{Difference: d, account: account, problem: findObstacle(d)}
+			if items[i] = append(items[i], it); it.problem.ReasonCode == "" && !p.overwrite {
+				unordered, byObject[d.Object.Key] = append(unordered, it), append(byObject[d.Object.Key], it)
+			}
 		}
-		s.markModified(ctx, account, needed)
-	})
-	if s.busyErr != nil {
-		return nil, fmt.Errorf("group %q: %w", group, s.busyErr)
-	}
-	for _, o := range needed {
-		isRunning := func(state memberObjectState) bool { return state.appliedOp != nil && !state.modified }
-		running := o.countMembers(isRunning)
-		other := o.countMembers(func(state memberObjectState) bool {
-			return state.problem.ReasonCode == "" && !state.missing && !isRunning(state)
-		})
-		if running == 0 || other > running {
-			s.outdatedKeys = append(s.outdatedKeys, o.Key)
-			s.objects = slices.DeleteFunc(s.objects, func(other *syncObject) bool { return other == o })
-		}
-	}
-	return s, ctx.Err()
-}
-
-func (s *planner) loadDesiredState(ctx context.Context, group string) error {
-	rows, err := s.syncer.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
-	if err != nil {
-		return err
-	}
-	for _, row := range rows {
-		o, err := s.syncer.DesiredState.Decode(ctx, s.spec, row)
-		switch {
-		case err != nil:
-			return fmt.Errorf("resource %s: %w", row.Object, err)
-		case o.Step.Ref.IsJobOrPod(): // Ignore Jobs and Pods. Only release 0.2.0 stored them in the desired state.
-		case row.UntrackedChangeCount > 0:
-			s.outdatedKeys, s.markedKeys = append(s.outdatedKeys, row.Object), append(s.markedKeys, row.Object)
-		default:
-			s.objects = append(s.objects, &syncObject{o, map[string]memberObjectState{}})
-		}
-	}
-	// Move namespaces and CRDs to the front. The rows are sorted by their last deploy, so a namespace can come after
-	// the objects in it.
-	rank := func(o *syncObject) int {
-		if o.Step.Ref.HasKind("namespace", "customResourceDefinition") {
-			return 0
-		}
-		return 1
-	}
-	slices.SortStableFunc(s.objects, func(a, b *syncObject) int { return rank(a) - rank(b) })
-	return nil
-}
-
-// readObjects reads the objects in one member and records their states. It stops early if the member's agent is
-// disconnected.
-func (s *planner) readObjects(ctx context.Context, account string, objects []*syncObject) {
-	for _, o := range objects {
-		var state memberObjectState
-		if err := s.syncer.Directory.ValidateScope(ctx, account, o.Plan); err != nil {
-			state.problem, state.skipped = rollout.Problemf(reasoncode.OutOfScope, "%s", err), true
-		} else if live, a := s.client.GetObject(ctx, account, member.NewGet(o.Step.Ref)); s.recordIfBusy(a) {
-			return
-		} else if !a.OK() {
-			state.problem = a.ToProblem(nil, o.Step.MayTouchSecret)
-		} else {
-			fingerprint := live.Fingerprint()
-			state.missing, state.contentHash, state.replicas = live == nil, fingerprint.ContentHash,
-				fingerprint.Replicas
-			s.compareWithDesired(ctx, o, account, live, &state)
-		}
-		s.recordState(o, account, state)
-		if state.problem.ReasonCode == reasoncode.Disconnected {
-			return
-		}
-	}
-}
-
-// markModified marks the objects that were modified without an apply, for example by a rollback. It dry-runs the
-// desired manifest and compares the result with the object in the cluster.
-func (s *planner) markModified(ctx context.Context, account string, objects []*syncObject) {
-	for _, o := range objects {
-		s.mu.Lock()
-		state := o.stateByMember[account]
-		s.mu.Unlock()
-		if state.appliedOp == nil || !o.Step.Ref.IsController() && !o.Step.Ref.HasKind("configMap", "secret") {
+		if len(unordered) == 0 {
 			continue
 		}
-		a := s.client.RunWithReadTimeout(ctx, account, plan.AsDryRun(state.appliedOp), member.NewObjectBuffer())
-		if s.recordIfBusy(a) {
-			return
+		if err := p.loadOperations(ctx, unordered); err != nil {
+			return nil, err
 		}
-		// Ignore a failed dry run, which occurs if the member is frozen or its webhooks reject dry runs. The last
-		// applied manifest alone then determines whether the object is in sync.
-		if expected, err := a.DecodeObject(); a.OK() && err == nil &&
-			expected.Fingerprint().ContentHash != state.contentHash {
-			state.modified = true
-			s.recordState(o, account, state)
+	}
+	for _, unordered := range byObject {
+		if err := p.loadRollouts(ctx, unordered); err != nil {
+			return nil, err
+		}
+	}
+	for i := 0; i < len(items) && !p.overwrite; i++ {
+		skipNewer(items[i])
+	}
+	return items, nil
+}
+
+// findObstacle returns why not even a sync that overwrites can apply an object.
+func findObstacle(d compare.Difference) rollout.Problem {
+	switch {
+	case d.Action == diff.Unknown:
+		return rollout.Problemf(d.ReasonCode, "%s", d.Note)
+	case d.IsTerminating:
+		return rollout.Problemf(reasoncode.Terminating, "skipped: it is being deleted; sync again when it is gone")
+	case d.HasEarlierValues && d.Step.Manifest.IsVersioned(): // Running pods may use the version.
+		return rollout.Problemf(reasoncode.VersionConflict,
+			"the values have changed since this version was deployed; deploy again to create a new version")
+	case len(d.Unrepaired) > 0 && len(d.Unrepaired) >= len(d.Writes):
+		return unrepairedProblem(d.Unrepaired[0].Field)
+	}
+	return rollout.Problem{}
+}
+
+func unrepairedProblem(field string) rollout.Problem {
+	return rollout.Problemf(reasoncode.Mismatch,
+		"an apply does not repair %s; edit the resource in the cluster, or delete it there and sync again", field)
+}
+
+// skipNewer skips the items of one member that may be newer than the desired state. It also skips the updates of the
+// same release, because the newer object may depend on their current versions.
+func skipNewer(items []*item) {
+	const advice = `deploy the version that you want, or run "fairlead group sync" with --overwrite`
+	skipped := map[string]string{}
+	for _, it := range items {
+		if it.problem.ReasonCode != "" {
+			continue
+		}
+		if code, reason := it.findNewerChange(); code != "" {
+			it.problem, skipped[it.release()] = rollout.Problemf(code, "skipped: %s; %s", reason, advice), it.Object.Key
+		}
+	}
+	for _, it := range items {
+		if key := skipped[it.release()]; key != "" && it.problem.ReasonCode == "" && it.Action == diff.Updated {
+			it.problem = rollout.Problemf(reasoncode.Blocked, "skipped with %s of the same release; %s", formatKey(key),
+				advice)
 		}
 	}
 }
 
-// recordIfBusy reports whether an operation got no capacity, and makes the sync fail if so.
-func (s *planner) recordIfBusy(result member.Result) bool {
-	if !errors.Is(result.Err, member.ErrBusy) {
-		return false
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.busyErr = result.Err
-	return true
+// release identifies the objects that were deployed together. Without the journal, only their application is known.
+func (it *item) release() string {
+	return it.releaseID + "/" + it.Step.Manifest.Annotation("moniker.spinnaker.io/application")
 }
 
-func (s *planner) recordState(o *syncObject, account string, state memberObjectState) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	o.stateByMember[account] = state
-}
-
-func (o *syncObject) countMembers(matches func(memberObjectState) bool) (n int) {
-	for _, state := range o.stateByMember {
-		if matches(state) {
-			n++
+// planMember returns the plan for the items of one member. A member that was not checked completely is not changed.
+func (p *planner) planMember(ctx context.Context, items []*item, id string) (planset.MemberPlan, error) {
+	var commands []*linkv1.Operation
+	for _, it := range items {
+		switch code := it.problem.ReasonCode; {
+		case code == "":
+			more, err := it.commands(p.overwrite)
+			if err != nil {
+				return planset.MemberPlan{}, err
+			}
+			commands = append(commands, more...)
+		case it.Action == diff.Unknown && code != reasoncode.OutOfScope:
+			return planset.MemberPlan{
+				Problem: rollout.Problemf(code, "%s: %s", formatKey(it.Object.Key), it.problem.Reason)}, nil
 		}
 	}
-	return n
+	steps, err := plan.New(commands, id, member.CallerOf(ctx))
+	return planset.MemberPlan{Plan: steps}, err
+}
+
+// commands returns the operations that deploy the object, with the Spinnaker strategy of its original deploy.
+func (it *item) commands(overwrite bool) (commands []*linkv1.Operation, err error) {
+	op, ref := it.Step.Op, it.Step.Ref
+	if it.Manifest != nil {
+		if op, err = plan.WithManifest(op, it.Manifest); err != nil {
+			return nil, err
+		}
+	}
+	// The fields of an edit or a scale belong to another manager.
+	if op.GetApply().GetServerSide() && it.Action == diff.Updated &&
+		(overwrite || slices.ContainsFunc(it.Writes, func(w diff.Write) bool { return w.IsEdit })) {
+		op = proto.CloneOf(op)
+		op.GetApply().ForceConflicts = true
+	}
+	if diff.HasStrategy(it.Step.Manifest, "recreate") && it.Action == diff.Updated {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
+			GracePeriodSeconds: -1,
+		}}})
+	}
+	commands = append(commands, op)
+	if it.Replicas != nil {
+		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{
+			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, Replicas: *it.Replicas,
+		}}})
+	}
+	return commands, nil
 }
