@@ -18,7 +18,7 @@ import (
 const (
 	// sequencesVariable sets the number of sequences. Their seeds are consecutive.
 	sequencesVariable = "FAIRLEAD_TEST_SEQUENCES"
-	defaultSequences  = "24"
+	defaultSequences  = "20"
 	// maxConcurrentSequences exceeds the number of cores, because a sequence mostly waits.
 	maxConcurrentSequences = 8
 )

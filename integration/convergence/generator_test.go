@@ -20,6 +20,7 @@ const (
 // change is the request of one stage.
 type change struct {
 	verb        verb
+	patchType   string
 	description string
 	commands    []*command
 	// stated has an entry for each resource of the change, with the values that the change sets.
@@ -105,8 +106,10 @@ func (g *generator) newChange(v verb, k kind, stated fields, arguments string) c
 
 func (g *generator) newPatch(k kind, stated fields, patchType, body string) change {
 	name := strings.ToLower(string(k[:1])) + string(k[1:]) + textIf(k == widget, ".example.com")
-	return g.newChange(patchVerb, k, stated,
+	c := g.newChange(patchVerb, k, stated,
 		fmt.Sprintf("patch %s %s --type %s --patch %s", name, g.name, patchType, body))
+	c.patchType = patchType
+	return c
 }
 
 func (g *generator) scale() change {

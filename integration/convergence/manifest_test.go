@@ -117,7 +117,8 @@ func (v variant) body(k kind, app application) string {
 	case autoscaler:
 		// The limits include all generated replica counts, so the real autoscaler never scales.
 		return `"spec":{"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"NAME"},
-			"minReplicas":1,"maxReplicas":1VERSION,` + textIf(v.usesOldAPI, `"targetCPUUtilizationPercentage":7VERSION}`) +
+			"minReplicas":1,"maxReplicas":1VERSION,` +
+			textIf(v.usesOldAPI, `"targetCPUUtilizationPercentage":7VERSION}`) +
 			textIf(!v.usesOldAPI, `"metrics":`+cpuMetrics("7VERSION")+`}`)
 	case widget:
 		return `"spec":{"version":"VERSION","sizes":[1,VERSION]` + textIf(v.hasOption, `,"option":"on"`) + `}`

@@ -30,6 +30,10 @@ func planRollback(h history, r *record, n int, current clusterState) *rollbackPl
 			p.planRestore(k)
 		}
 	}
+	// A webhook that stays needs its Service, and the Deployment that may serve it.
+	if p.want[webhook] != nil && current[service] != nil {
+		p.mayRefuse = p.mayRefuse || p.want[service] == nil || current[deployment] != nil && p.want[deployment] == nil
+	}
 	return p
 }
 

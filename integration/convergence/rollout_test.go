@@ -121,8 +121,10 @@ func (r rollout) retry() {
 		return
 	}
 	s.requireState(retryChangesOnce, again.before, canary)
-	// The two attempts are one change, so a rollback of the retry includes the first wave.
-	again.before[canary], again.after[canary], r.id = r.before[canary], r.after[canary], ""
+	// The attempts of a restart or a JSON patch are one change, so a rollback of the retry includes the first wave.
+	if r.verb == restartVerb || r.patchType == "json" {
+		again.before[canary], again.after[canary], r.id = r.before[canary], r.after[canary], ""
+	}
 }
 
 // removeFollower accepts both a rollout that skips the removed member and a rollout that stops.
