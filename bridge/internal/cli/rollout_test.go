@@ -244,7 +244,7 @@ func TestGroupSync_FailsIfRolloutIsRejected(t *testing.T) {
 	for _, output := range []string{"table", "json"} {
 		expectOutput(t, "group sync shops -o "+output, cmdutil.ExitFailed, "sync failed", "nothing was changed",
 			"alert(1)")
-		expectOutput(t, "group sync shops --dry-run -o "+output, cmdutil.ExitFailed, "shops cannot be synced")
+		expectOutput(t, "group sync shops --dry-run -o "+output, cmdutil.ExitFailed, "rejected the change")
 		expectOutput(t, "group show shops -o "+output, 0, "refused", "alert(1)")
 	}
 	f.rejects.Store(false)

@@ -102,6 +102,11 @@ func (c *Console) syncGroup(req *pageRequest, request *adminv1.SyncGroupRequest,
 
 func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 	p.RolloutID, p.ErrorMessage, p.ResourceCount = r.GetRolloutId(), r.GetError(), int(r.GetObjects())
+	// The confirmed sync leaves out the members that fail the preflight, so they do not prevent the other changes.
+	if code := reasoncode.Code(r.GetErrorCode()); !p.IsResult &&
+		(code == reasoncode.PreflightFailed || code == reasoncode.NoMemberAvailable) {
+		p.ErrorMessage = ""
+	}
 	for _, key := range r.GetOutdated() {
 		p.Skipped = append(p.Skipped, skippedResource{formatResourceKey(key), r.GetOutdatedCauses()[key]})
 	}
@@ -113,7 +118,7 @@ func (p *syncPage) setResult(r *adminv1.SyncGroupResponse) {
 				continue // Skipped lists the resource.
 			}
 			outcome, members := syncOutcome{l.GetObject(), generalizeProblem(l)}, problems
-			if l.GetProblem() == "" {
+			if l.GetProblem() == "" || l.GetProblemCode() == string(reasoncode.NotStarted) {
 				outcome.result, members, hasChange = updateResult, changes, true
 				if l.GetMissing() {
 					outcome.result = "Create"
