@@ -190,11 +190,14 @@ func testRollbackKeepsNewerChanges(f rollbackFixture) {
 `+rollbackApplication("2", `"replicas":2,`, ""), "apply -f -", 0)
 	f.direct("", "scale deployment/web --replicas=4")
 	f.direct("", "label deployment/web team=shop")
-	f.direct("", `patch configmap settings --patch {"data":{"hotfix":"yes"}}`)
-	f.rollBack(1, "rollback incomplete", "it was changed after the rollout", "its replicas were changed")
-	got := f.direct("", "get deployment/web configmap/settings configmap/flags -o "+
-		"jsonpath={..replicas},{..image},{..team},{..hotfix},{..data.a}")
-	if !strings.HasPrefix(got, "4") || !strings.HasSuffix(got, ",web:1,shop,yes,b") {
+	f.direct("", `patch configmap settings --patch {"data":{"hotfix":"yes","v2":"no"}}`)
+	edited := f.state(rollbackKinds)
+	f.rollBack(1, "rollback incomplete", "it was changed after the rollout: data.v2 by kubectl-patch")
+	f.expectState(rollbackKinds, edited)
+	f.direct("", `patch configmap settings --patch {"data":{"v2":"yes"}}`)
+	f.rollBack(0, "its replicas were changed")
+	got := f.direct("", "get deployment/web configmap/settings -o jsonpath={..replicas},{..image},{..team},{..hotfix}")
+	if !strings.HasPrefix(got, "4") || !strings.HasSuffix(got, ",web:1,shop,yes") {
 		f.t.Errorf("got %s", got)
 	}
 }

@@ -109,12 +109,14 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 				continue
 			}
 			succeeded := other.State.Outcome.Succeeded() && m.Changed && m.Phase != rollout.Failed && !restored[m.Name]
-			if conflicts && m.Wave > 0 {
+			if conflicts && m.IsParticipant() {
 				superseded[m.Name] = name + " is changing the same resources"
 			}
 			for key, digest := range other.Detail.ClaimedObjects {
 				_, claimed := r.detail.ClaimedObjects[key]
-				if claimed && (running && m.Wave > 0 || succeeded && (isNewer || digest != "" && digest == own[key])) {
+				redeployed := succeeded && (isNewer || digest != "" && digest == own[key]) &&
+					!r.isSyncOfTarget(other, key)
+				if claimed && (running && m.IsParticipant() || redeployed) {
 					r.newerChanges[[2]string{m.Name, key}] = name + " also deploys it"
 				}
 			}

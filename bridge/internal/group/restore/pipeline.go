@@ -41,7 +41,7 @@ func (r *rollbackRun) findLaterStages(ctx context.Context) (reasons map[string]s
 		}
 		restored := rollbacks[row.ID].RestoredMembers()
 		for _, m := range later.State.Members {
-			if m.Changed && !restored[m.Name] || m.Wave > 0 && row.State == string(rollout.Running) {
+			if m.Changed && !restored[m.Name] || m.IsParticipant() && row.State == string(rollout.Running) {
 				reasons[m.Name] = "roll back the later " + journal.Describe(row) + " first"
 			}
 		}

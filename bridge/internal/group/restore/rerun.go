@@ -16,11 +16,16 @@ import (
 // This file finds the members whose previous state is itself the change of a failed rollout, as when a failed stage is
 // run again. Such a member must not be reported as rolled back.
 
+// reportOtherRollouts reports the members that lack their previous state because of another rollout.
+func (r *rollbackRun) reportOtherRollouts(ctx context.Context) error {
+	if r.target.State.Outcome.Succeeded() {
+		return r.reportSyncedMembers(ctx)
+	}
+	return r.reportEarlierFailures(ctx)
+}
+
 // reportEarlierFailures changes the result of each restored member that has the change of an earlier failed rollout.
 func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
-	if r.target.State.Outcome.Succeeded() {
-		return nil
-	}
 	rows, rollbacks, err := r.findRolloutsSinceFailures(ctx)
 	if err != nil {
 		return err
@@ -113,7 +118,7 @@ func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journal.Record, member st
 func (r *rollbackRun) reportEarlierFailure(member string, earlier store.Rollout) {
 	i := slices.IndexFunc(r.report.Members, func(m rollback.MemberResult) bool { return m.Name == member })
 	m := &r.report.Members[i]
-	m.State, m.HasEarlierFailure, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
+	m.State, m.NeedsOtherRollback, m.ReasonCode = rollback.MemberNotRestored, true, reasoncode.FailedEarlier
 	m.Reason = fmt.Sprintf(`it still has the change of an earlier rollout that has not succeeded; run "%s"`,
 		rollback.Command(r.target.Row.Group, earlier.ID))
 }

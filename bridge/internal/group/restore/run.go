@@ -145,7 +145,7 @@ func (r *rollbackRun) execute(ctx context.Context) (*rollback.Report, error) {
 	if r.DryRun {
 		r.writeCtx = ctx
 		r.restoreMembers(ctx)
-		err := r.reportEarlierFailures(ctx)
+		err := r.reportOtherRollouts(ctx)
 		r.report.Finish()
 		return &r.report, cmp.Or(err, ctx.Err())
 	}
@@ -207,7 +207,7 @@ func (r *rollbackRun) finish(ctx context.Context, stopped error) (*rollback.Repo
 			return nil, err
 		}
 	}
-	if err := r.reportEarlierFailures(ctx); err != nil {
+	if err := r.reportOtherRollouts(ctx); err != nil {
 		return nil, err
 	}
 	r.report.Finish()

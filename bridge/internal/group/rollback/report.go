@@ -83,9 +83,9 @@ type MemberResult struct {
 	Objects    []ObjectResult  `json:"objects,omitempty"`
 	// OmittedKeptCount is the number of kept objects that Report.OmitObjects has removed from Objects.
 	OmittedKeptCount int `json:"omittedKept,omitempty"`
-	// HasEarlierFailure is true if the rollout's change is undone, but the member counts as not restored because its
-	// previous state is the change of an earlier failed rollout.
-	HasEarlierFailure bool `json:"earlierFailure,omitempty"`
+	// NeedsOtherRollback is true if the rollout's change is undone, but the member counts as not restored because it
+	// has the change of an earlier failed rollout, or a copy from a later sync.
+	NeedsOtherRollback bool `json:"earlierFailure,omitempty"`
 	// LacksPreviousState is true if the member cannot be restored because its previous state is not available.
 	LacksPreviousState bool `json:"noPreviousState,omitempty"`
 	// IsFromEarlierRun is set by Report.MarkEarlierResults.
@@ -94,7 +94,7 @@ type MemberResult struct {
 
 // IsRestored reports whether the member has its previous state, whether or not it is healthy.
 func (m MemberResult) IsRestored() bool {
-	return m.State == MemberRestored || m.State == MemberUnhealthy || m.HasEarlierFailure
+	return m.State == MemberRestored || m.State == MemberUnhealthy || m.NeedsOtherRollback
 }
 
 // Report is the progress or the result of the rollback of one rollout.

@@ -1,0 +1,72 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/reasoncode"
+)
+
+// This file finds the members to which a later sync has copied the target's change. The target has no previous state
+// for them, so the rollback must not count as complete.
+
+// isSyncOfTarget reports whether another rollout is a later sync that applied the target's manifest of an object.
+func (r *rollbackRun) isSyncOfTarget(other *journal.Record, key string) bool {
+	return other.Row.Verb == journal.SyncVerb && r.target.Row.Verb != journal.SyncVerb &&
+		other.Row.Group == r.target.Row.Group && other.Row.StartedAt > r.target.Row.StartedAt &&
+		other.Detail.ClaimedObjects[key] == r.target.Detail.ClaimedObjects[key]
+}
+
+// reportSyncedMembers adds the members to the report in which such a sync is the last change of an object.
+func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
+	type lastChange struct {
+		startedAt int64
+		rolloutID string
+		isSync    bool
+	}
+	changes, undone := map[[2]string]lastChange{}, r.undoneKeys()
+	err := r.forEachOtherRollout(ctx, func(other *journal.Record) {
+		restored := other.Rollback.RestoredMembers()
+		for _, name := range other.ChangedMembers() {
+			if r.isChanged[name] || restored[name] || journal.IsRoutineVerb(other.Row.Verb) {
+				continue
+			}
+			for key := range other.Detail.ClaimedObjects {
+				if id := [2]string{name, key}; undone[key] && other.Row.StartedAt > changes[id].startedAt {
+					changes[id] = lastChange{other.Row.StartedAt, other.Row.ID, r.isSyncOfTarget(other, key)}
+				}
+			}
+		}
+	})
+	syncs := map[string]string{}
+	for id, change := range changes {
+		if change.isSync {
+			syncs[id[0]] = max(syncs[id[0]], change.rolloutID)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(syncs)) {
+		r.report.Members = append(r.report.Members, rollback.MemberResult{
+			Name: name, State: rollback.MemberNotRestored, NeedsOtherRollback: true, ReasonCode: reasoncode.Superseded,
+			Reason: fmt.Sprintf(`it got the change from a sync; sync the group again, or run "%s"`,
+				rollback.Command(r.target.Row.Group, syncs[name])),
+		})
+	}
+	return err
+}
+
+// undoneKeys returns the set of keys of the objects that the rollback has restored or removed in any member.
+func (r *rollbackRun) undoneKeys() map[string]bool {
+	keys := map[string]bool{}
+	for _, m := range r.report.Members {
+		for _, o := range m.Objects {
+			if !o.IsDependent && (o.State == rollback.Restored || o.State == rollback.Removed) {
+				keys[o.Ref.Key()] = true
+			}
+		}
+	}
+	return keys
+}
