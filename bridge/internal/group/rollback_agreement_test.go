@@ -74,6 +74,20 @@ func TestRollout_IgnoresOnlyRoutineWrites(t *testing.T) {
 	}
 }
 
+func TestRollBack_ReportsSyncedMember(t *testing.T) {
+	runWithAutoRollback(t, "joined later", func(t *testing.T, w *fixture) {
+		release := deployStage(applyWeb("2"))
+		w.mustRollOut(t, release)
+		w.addMember()
+		for _, want := range []string{"shop-03: not restored (it got the change from a sync", "rolled back 3 of 3"} {
+			w.sync(t)
+			time.Sleep(time.Second)
+			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: release.id}), want)
+		}
+		w.expect(t, webKey, "1 1 1 1", imageField)
+	})
+}
+
 func TestRollBack_RestoresFormerMember(t *testing.T) {
 	runWithAutoRollback(t, "excluded", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyWeb("2")))

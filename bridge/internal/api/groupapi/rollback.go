@@ -2,13 +2,16 @@ package groupapi
 
 import (
 	"context"
+	"fmt"
 
 	"connectrpc.com/connect"
 
 	"github.com/fairlead/fairlead/bridge/internal/api/admin"
+	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/restore"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
+	"github.com/fairlead/fairlead/internal/shell"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
@@ -26,7 +29,12 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 	if err != nil {
 		return nil, rolloutError(err)
 	}
-	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: rolloutToProto(ctx, status)}), nil
+	result := rolloutToProto(ctx, status)
+	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) && report != nil && report.GetNextStep() == "" {
+		report.NextStep = fmt.Sprintf(`the newest rollout is only a %s, so the release stays; to roll back the `+
+			`release, add its ID from "fairlead group show %s"`, status.Verb, shell.Quote(status.Group))
+	}
+	return connect.NewResponse(&adminv1.RollBackRolloutResponse{Rollout: result}), nil
 }
 
 func rollbackToProto(groupName string, report *rollback.Report) *adminv1.Rollback {

@@ -22,8 +22,8 @@ func groupRollbackCommand(o *cmdutil.Options) *cobra.Command {
 		Short: "Restore the clusters that a rollout changed",
 		Long: `Roll back a rollout. Each cluster that the rollout changed gets back the resources that it had
 before, and the resources that the rollout created are removed. Resources that are not shown to be
-safe to delete, and resources with a newer change, are left as they are and listed. The dry run
-lists every deletion. See docs/group-rollback.md.
+safe to delete are kept and listed. A cluster in which a resource was edited since is left as it is.
+The dry run lists every deletion. See docs/group-rollback.md.
 
 ROLLOUT is an ID from "fairlead group show". The default is the newest rollout that changed
 something. Running the command again retries what was not restored; it never goes further back. If

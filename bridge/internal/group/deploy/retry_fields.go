@@ -4,7 +4,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 )
@@ -14,8 +13,7 @@ func patchableFields(o plan.Object) []any {
 	metadata := o.NestedObject("metadata")
 	annotations := maps.Clone(metadata.NestedObject("annotations"))
 	maps.DeleteFunc(annotations, func(name string, _ any) bool {
-		return name == "kubernetes.io/change-cause" || name == "deprecated.daemonset.template.generation" ||
-			strings.HasPrefix(name, "deployment.kubernetes.io/")
+		return name == "kubernetes.io/change-cause" || plan.IsStatusAnnotation(name)
 	})
 	return []any{map[string]any(o.Content()), map[string]any(annotations), metadata["labels"], metadata["finalizers"],
 		metadata["ownerReferences"]}

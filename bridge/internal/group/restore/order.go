@@ -115,7 +115,7 @@ func (r *rollbackRun) checkOtherRollouts(ctx context.Context) error {
 			for key, digest := range other.Detail.ClaimedObjects {
 				_, claimed := r.detail.ClaimedObjects[key]
 				redeployed := succeeded && (isNewer || digest != "" && digest == own[key]) &&
-					!r.isSyncOfTarget(other, key)
+					!r.isSyncOfTarget(other)
 				if claimed && (running && m.IsParticipant() || redeployed) {
 					r.newerChanges[[2]string{m.Name, key}] = name + " also deploys it"
 				}

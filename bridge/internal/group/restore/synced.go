@@ -14,11 +14,11 @@ import (
 // This file finds the members to which a later sync has copied the target's change. The target has no previous state
 // for them, so the rollback must not count as complete.
 
-// isSyncOfTarget reports whether another rollout is a later sync that applied the target's manifest of an object.
-func (r *rollbackRun) isSyncOfTarget(other *journal.Record, key string) bool {
-	return other.Row.Verb == journal.SyncVerb && r.target.Row.Verb != journal.SyncVerb &&
+// isSyncOfTarget reports whether another rollout is a sync that ran while the desired state had the target's change.
+func (r *rollbackRun) isSyncOfTarget(other *journal.Record) bool {
+	return other.Row.Verb == journal.SyncVerb && r.target.Detail.ObjectsMarkedOutdated &&
 		other.Row.Group == r.target.Row.Group && other.Row.StartedAt > r.target.Row.StartedAt &&
-		other.Detail.ClaimedObjects[key] == r.target.Detail.ClaimedObjects[key]
+		(!r.hasRestoredDesiredState() || other.Row.StartedAt < r.existing.Row.StartedAt)
 }
 
 // reportSyncedMembers adds the members to the report in which such a sync is the last change of an object.
@@ -36,8 +36,9 @@ func (r *rollbackRun) reportSyncedMembers(ctx context.Context) error {
 				continue
 			}
 			for key := range other.Detail.ClaimedObjects {
-				if id := [2]string{name, key}; undone[key] && other.Row.StartedAt > changes[id].startedAt {
-					changes[id] = lastChange{other.Row.StartedAt, other.Row.ID, r.isSyncOfTarget(other, key)}
+				_, isTracked := other.Detail.Members[name].FindObject(key) // Each member has its own plan.
+				if id := [2]string{name, key}; undone[key] && isTracked && other.Row.StartedAt > changes[id].startedAt {
+					changes[id] = lastChange{other.Row.StartedAt, other.Row.ID, r.isSyncOfTarget(other)}
 				}
 			}
 		}
