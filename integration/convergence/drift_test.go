@@ -59,7 +59,7 @@ func checkDrift(s *sequence) {
 				s.report(driftIsChecked, "%s in %s: %v", k, account, v)
 			case len(lacking) > 0 && !isReported:
 				s.report(driftIsReported, "%s in %s: %s", k, account, s.live[n][k].describe(desired.stated, lacking))
-			case len(lacking) == 0 && isReported:
+			case len(lacking) == 0 && isReported && !s.live[n][k].hasDroppedOption(desired.stated):
 				s.report(driftIsReal, "%s in %s: %v", k, account, v)
 			}
 		}

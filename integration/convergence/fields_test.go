@@ -97,6 +97,13 @@ func (f fields) differing(other fields) []string {
 	return slices.Compact(slices.Sorted(slices.Values(append(f.lacking(other), other.lacking(f)...))))
 }
 
+// hasDroppedOption reports whether f has a key, variable or port that only other manifests than stated have. Whether
+// that is drift depends on whether an apply would remove it.
+func (f fields) hasDroppedOption(stated fields) bool {
+	paths := []string{optionPath, ".spec.option", containerPath + ".env[OPTION].name", ".spec.ports[443/UDP].name"}
+	return slices.ContainsFunc(paths, func(path string) bool { return f[path] != "" && stated[path] == "" })
+}
+
 // describe explains how f differs from want in the paths.
 func (f fields) describe(want fields, paths []string) string {
 	switch {
