@@ -7,6 +7,15 @@ import (
 // autoscaledReplicas is a count that only the simulated autoscaler writes.
 const autoscaledReplicas = "4"
 
+// editManager is the field manager of manual edits.
+const editManager = "kubectl-edit"
+
+// location is a resource in one cluster.
+type location struct {
+	cluster int
+	kind    kind
+}
+
 // outsideWrite is a patch that does not go through Fairlead.
 type outsideWrite struct {
 	kind           kind
@@ -41,7 +50,7 @@ func manualEdits(g *generator) (writes []outsideWrite) {
 	text := g.uniqueValue()
 	value := pick(g, `"`+text+`"`, `"`+text+`"`, "null")
 	add := func(k kind, patch string) {
-		writes = append(writes, outsideWrite{kind: k, manager: "kubectl-edit", patch: patch})
+		writes = append(writes, outsideWrite{kind: k, manager: editManager, patch: patch})
 	}
 	add(pick(g, g.kinds...), labelPatch("tier", value))
 	add(configMap, `{"data":{"`+pick(g, "version", "version", "fixed")+`":`+value+`}}`)
@@ -65,6 +74,9 @@ func writeOutside(s *sequence, n int, writes []outsideWrite) {
 	w := pick(s.random, writes...)
 	s.logStep("%s patches %s in %s: %s", w.manager, w.kind, s.env.accounts[n], w.patch)
 	s.clusters.patch(n, w)
+	if w.manager == editManager {
+		s.edited = append(s.edited, location{n, w.kind})
+	}
 	s.refresh()
 }
 

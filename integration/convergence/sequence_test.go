@@ -38,6 +38,8 @@ type sequence struct {
 	// live is the state after the latest write.
 	live    snapshot
 	history history
+	// edited lists the resources that were edited manually.
+	edited []location
 
 	steps    []string
 	violated map[property]bool

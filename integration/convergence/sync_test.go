@@ -2,6 +2,7 @@ package convergence
 
 import (
 	"slices"
+	"strings"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
@@ -11,13 +12,21 @@ func syncStep(s *sequence) {
 		return
 	}
 	hasOtherRoute := slices.ContainsFunc(s.history, func(r *record) bool { return r.route == otherRoute })
-	run := syncRun{s: s, overwrite: hasOtherRoute && s.random.chance(40)}
+	overwrite := hasOtherRoute && s.random.chance(40)
+	if !runSync(s, overwrite) && !overwrite && len(s.edited) > 0 {
+		runSync(s, true)
+	}
+}
+
+// runSync runs and checks a sync, and reports whether it succeeded.
+func runSync(s *sequence, overwrite bool) bool {
+	run := syncRun{s: s, overwrite: overwrite}
 	arguments, response := "group sync "+s.name+textIf(run.overwrite, " --overwrite"), &adminv1.SyncGroupResponse{}
 	err := s.admin.runCLI(response, arguments)
 	s.logStep("%s%s", arguments, textIf(err != nil, " (fails)"))
 	run.before, run.succeeded = s.refresh(), err == nil
 	s.requireContained(run.before, s.members)
-	mayFail := false
+	mayFail := !overwrite && hasUnverifiedResource(s, response)
 	for _, n := range s.members {
 		for _, k := range s.random.kinds {
 			mayFail = run.checkResource(n, k) || mayFail
@@ -29,6 +38,24 @@ func syncStep(s *sequence) {
 	case err == nil && len(response.GetOutdated()) > 0:
 		s.report(syncSuccessIsTrue, "the exit code is 0, but the sync skipped %v", response.GetOutdated())
 	}
+	return run.succeeded
+}
+
+// hasUnverifiedResource reports whether the sync could not tell the age of a resource that Fairlead never deployed.
+// The sequence creates such resources moments before its first deploy, and their times have whole seconds.
+func hasUnverifiedResource(s *sequence, response *adminv1.SyncGroupResponse) bool {
+	for _, account := range response.GetAccounts() {
+		n := slices.Index(s.env.accounts[:], account.GetName())
+		for _, lacked := range account.GetLacked() {
+			if lacked.GetProblemCode() == "Unverified" && slices.ContainsFunc(s.random.kinds, func(k kind) bool {
+				return strings.HasPrefix(lacked.GetObject(), strings.ToLower(string(k))) &&
+					s.history.lastDeploy(n, k) == nil
+			}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // syncRun is a sync that has ended.
@@ -63,5 +90,6 @@ func (r syncRun) checkResource(n int, k kind) (mayFail bool) {
 		s.history = append(s.history, &record{route: syncRoute, clusters: []int{n},
 			change: change{verb: deployVerb, stated: map[kind]fields{k: desired.stated}}})
 	}
-	return isProtected || before != nil && slices.ContainsFunc(lacking, s.mayLose)
+	keepsEdit := !r.overwrite && before != nil && len(lacking) > 0 && slices.Contains(s.edited, location{n, k})
+	return isProtected || keepsEdit || before != nil && slices.ContainsFunc(lacking, s.mayLose)
 }
