@@ -24,6 +24,12 @@ func planRollback(h history, r *record, n int, current clusterState) *rollbackPl
 	for _, k := range slices.Sorted(maps.Keys(r.stated)) {
 		// A later deploy of the same values leaves no trace in the fields, but it still states them.
 		p.mayRefuse = p.mayRefuse || h.after(r).lastDeploy(n, k) != nil
+		// A rollback may also refuse after an edit of a deployed field that the rollout did not change.
+		for _, other := range h {
+			for _, path := range current[k].lacking(p.after[k]) {
+				p.mayRefuse = p.mayRefuse || path != replicasPath && other.stated[k][path] != ""
+			}
+		}
 		if p.before[k] == nil {
 			p.planRemoval(k)
 		} else {
