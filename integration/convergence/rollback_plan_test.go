@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // rollbackPlan is what the oracle expects from the rollback of one cluster.
@@ -17,6 +18,8 @@ type rollbackPlan struct {
 	mayRefuse bool
 	// keepsWidget is true if the rollout created the custom resource, which a rollback keeps.
 	keepsWidget bool
+	// leavesConfiguration is true if a created ConfigMap or Secret may stay, which does not block the other resources.
+	leavesConfiguration bool
 }
 
 func planRollback(h history, r *record, n int, current clusterState) *rollbackPlan {
@@ -32,6 +35,8 @@ func planRollback(h history, r *record, n int, current clusterState) *rollbackPl
 		}
 		if p.before[k] == nil {
 			p.planRemoval(k)
+			p.leavesConfiguration = p.leavesConfiguration || k.isConfiguration() &&
+				(h.after(r).lastDeploy(n, k) != nil || len(current[k].lacking(p.after[k])) > 0)
 		} else {
 			p.planRestore(k)
 		}
@@ -48,7 +53,8 @@ func (p *rollbackPlan) planRemoval(k kind) {
 		return
 	}
 	for _, path := range p.current[k].lacking(p.after[k]) {
-		if k == widget || p.current[k][path] == "" { // A deleted field has its earlier value, not a third one.
+		// A deleted field has its earlier value, not a third one. A label does not keep a created resource.
+		if k == widget || p.current[k][path] == "" || strings.HasPrefix(path, ".metadata.labels") {
 			p.mayRefuse = true
 		} else {
 			p.addThirdValue(k, path)
@@ -90,8 +96,8 @@ func (p *rollbackPlan) addThirdValue(k kind, path string) {
 // mismatches returns the paths in which a restored resource is wrong. A later restart and an autoscaler's replicas can
 // either stay or be reverted. However, replicas that the rollout changed must be reverted if no autoscaler remains.
 func (p *rollbackPlan) mismatches(k kind, live fields) []string {
-	if p.keepsWidget && (k == configMap || k == secret) && p.want[k] == nil && live != nil {
-		return live.differing(p.current[k]) // The custom resource may use the created resource.
+	if (p.keepsWidget || p.leavesConfiguration) && k.isConfiguration() && p.want[k] == nil && live != nil {
+		return live.differing(p.current[k])
 	}
 	return slices.DeleteFunc(live.differing(p.want[k]), func(path string) bool {
 		isKept, isReverted := live[path] == p.current[k][path], live[path] == p.before[k][path]
@@ -105,3 +111,5 @@ func (p *rollbackPlan) mismatches(k kind, live fields) []string {
 		return false
 	})
 }
+
+func (k kind) isConfiguration() bool { return k == configMap || k == secret }

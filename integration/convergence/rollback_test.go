@@ -1,6 +1,7 @@
 package convergence
 
 import (
+	"reflect"
 	"slices"
 
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
@@ -75,6 +76,10 @@ func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rol
 			r.restored = append(r.restored, n)
 		case len(plan.conflicts) == 0 && !plan.mayRefuse:
 			s.fail(rollbackSucceeds, "there is no conflict, but the result is %v", refusal)
+		case plan.leavesConfiguration && !reflect.DeepEqual(current[n], s.live[n]):
+			for _, k := range s.random.kinds {
+				s.requireMatch(rollbackIsAllOrNothing, n, k, plan.want[k], plan.mismatches(k, s.live[n][k]))
+			}
 		default:
 			s.requireState(rollbackIsAllOrNothing, current, n)
 		}

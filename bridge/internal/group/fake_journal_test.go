@@ -295,21 +295,14 @@ func (b *fakeBridge) updateObject(ctx context.Context, name, group, object strin
 	})
 }
 
-func (b *fakeBridge) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
+func (b *fakeBridge) ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error {
 	return b.updateObject(ctx, "Scale", group, object, func(o *store.GroupObject) {
-		o.Replicas, o.UntrackedChangeCount = &replicas, max(0, o.UntrackedChangeCount-1)
+		o.Replicas = replicas
 	})
 }
 
 func (b *fakeBridge) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.UntrackedChangeCount++ })
-}
-
-func (b *fakeBridge) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
-	err = b.updateObject(ctx, "IsCurrent", group, object, func(o *store.GroupObject) {
-		current = o.UntrackedChangeCount == 0
-	})
-	return current, err
 }
 
 func (b *fakeBridge) DeleteGroupObject(ctx context.Context, group, object string) error {

@@ -99,5 +99,11 @@ func (b *fakeBridge) FindGroupObjects(ctx context.Context, group string, keys []
 }
 
 func (b *fakeBridge) RestoreGroupObject(ctx context.Context, o store.GroupObject) error {
-	return b.query(ctx, "Restore", func() { b.desired[[2]string{o.Group, o.Object}] = o })
+	return b.query(ctx, "Restore", func() {
+		key := [2]string{o.Group, o.Object}
+		if existing, found := b.desired[key]; found {
+			o.Replicas = existing.Replicas
+		}
+		b.desired[key] = o
+	})
 }

@@ -243,20 +243,19 @@ func (c contract) testDesiredObject(ctx context.Context) {
 		want := o
 		want.Replicas, want.UntrackedChangeCount = replicas, untracked
 		c.expect([]store.GroupObject{want})(c.FindGroupObjects(ctx, "shops", []string{"web"}))
-		c.expect(untracked == 0)(c.IsGroupObjectCurrent(ctx, "shops", "web"))
 	}
 	expectAfter(c.AddOutdatedGroupObject(ctx, o), nil, 1)
 	expectAfter(c.MarkGroupObjectStale(ctx, "shops", "web"), nil, 2)
-	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", 3), &three, 1)
+	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", &three), &three, 2)
 	o.EncryptedManifest, o.User = []byte("new manifest"), "other"
 	expectAfter(c.PutGroupObject(ctx, o), nil, 0)
-	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", 3), &three, 0)
+	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", &three), &three, 0)
 	expectAfter(c.AddOutdatedGroupObject(ctx, o), &three, 0)
-	expectAfter(c.RestoreGroupObject(ctx, o), &three, 7)
+	expectAfter(c.ScaleGroupObject(ctx, "shops", "web", nil), nil, 0)
+	expectAfter(c.RestoreGroupObject(ctx, o), nil, 7)
 	must.NoError(c.t, errors.Join(c.DeleteGroupObject(ctx, "shops", "web"),
-		c.MarkGroupObjectStale(ctx, "shops", "web"), c.ScaleGroupObject(ctx, "shops", "web", 3)))
+		c.MarkGroupObjectStale(ctx, "shops", "web"), c.ScaleGroupObject(ctx, "shops", "web", &three)))
 	c.expect([]store.GroupObject{})(c.GroupObjects(ctx, "shops", 9))
-	c.expect(false)(c.IsGroupObjectCurrent(ctx, "shops", "web"))
 }
 
 func (c contract) testDesiredLists(ctx context.Context) {

@@ -53,9 +53,8 @@ type contractStore interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
 	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
 	RestoreGroupObject(ctx context.Context, o store.GroupObject) error
-	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
+	ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error
 	MarkGroupObjectStale(ctx context.Context, group, object string) error
-	IsGroupObjectCurrent(ctx context.Context, group, object string) (bool, error)
 	DeleteGroupObject(ctx context.Context, group, object string) error
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)

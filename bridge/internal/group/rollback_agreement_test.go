@@ -49,6 +49,7 @@ func TestRollBack_IgnoresRoutineWrites(t *testing.T) {
 			expectText(t, <-failing, "rolled back 1 of 1")
 			w.expect(t, webKey, "1 1 1", imageField)
 			w.expect(t, webKey, c.replicas, replicasField)
+			w.expectIdleSync(t)
 		})
 	}
 }

@@ -282,7 +282,9 @@ func TestRollBack_DecidesAgainAfterConflict(t *testing.T) {
 			if member == "shop-01" { // In the other members, only the status has changed.
 				w.kubectl(member, applyWeb("hotfix"))
 			}
-			return serverError("Conflict", "the object has been modified"), "", nil
+			// The conflict of a server-side apply has no reason.
+			reason := map[string]string{"shop-00": "Conflict", "shop-01": "Conflict"}[member]
+			return serverError(reason, "the object has been modified"), "", nil
 		}
 		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", "shop-01: did not roll back deployment web")
 		w.expect(t, webKey, "1 hotfix 1", imageField)

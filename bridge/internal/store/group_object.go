@@ -53,10 +53,9 @@ func wrapGroupObjectError(o GroupObject, err error) error {
 	return nil
 }
 
-// ScaleGroupObject records the replica count of an object. It also decrements UntrackedChangeCount, which
-// MarkGroupObjectStale incremented for the same scale operation.
-func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
-	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ?, stale = GREATEST(stale - 1, 0) WHERE grp = ? AND object = ?`, replicas,
+// ScaleGroupObject records the replica count of an object. With nil, the manifest's count applies.
+func (s *Store) ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error {
+	_, err := s.db.ExecContext(ctx, `UPDATE fairlead_group_object SET scaled = ? WHERE grp = ? AND object = ?`, replicas,
 		group, object)
 	return wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
 }

@@ -16,7 +16,7 @@ var (
 	restoreGroupObjectStmt = statement{
 		name: "restore group object", indexName: "PRIMARY",
 		text: `INSERT INTO fairlead_group_object (grp, object, sealed, scaled, stale, user, told)
- VALUES (?, ?, ?, ?, ?, ?, ?) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed), scaled = VALUES(scaled),
+ VALUES (?, ?, ?, ?, ?, ?, ?) ON DUPLICATE KEY UPDATE sealed = VALUES(sealed),
  stale = VALUES(stale), user = VALUES(user), told = VALUES(told)`,
 	}
 )
@@ -35,7 +35,8 @@ func (s *Store) FindGroupObjects(ctx context.Context, group string, keys []strin
 	return list, nil
 }
 
-// RestoreGroupObject stores every field of an object that FindGroupObjects returned earlier.
+// RestoreGroupObject stores an object that FindGroupObjects returned earlier. An existing row keeps its replicas,
+// which a concurrent scale may set.
 func (s *Store) RestoreGroupObject(ctx context.Context, o GroupObject) error {
 	_, err := s.db.ExecContext(ctx, restoreGroupObjectStmt.text,
 		o.Group, o.Object, o.EncryptedManifest, o.Replicas, o.UntrackedChangeCount, o.User, o.AppliedAt)

@@ -120,8 +120,7 @@ func testGroupObjects(t *testing.T, d *storetest.DB) {
 		must(s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, EncryptedManifest: []byte{byte(i)}, User: "ada"}))
 		time.Sleep(2 * time.Millisecond) // give each object a distinct timestamp
 	}
-	must(s.MarkGroupObjectStale(ctx, "shops", "deployment/n/b"))
-	must(s.ScaleGroupObject(ctx, "shops", "deployment/n/b", 5))
+	must(s.ScaleGroupObject(ctx, "shops", "deployment/n/b", new(int32(5))))
 	must(s.MarkGroupObjectStale(ctx, "shops", "service/n/c"))
 	must(s.DeleteGroupObject(ctx, "shops", "configmap/n/a"))
 	list, err := s.GroupObjects(ctx, "shops", 10)

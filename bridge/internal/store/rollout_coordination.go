@@ -124,14 +124,6 @@ func (s *Store) RecordTaskPolls(ctx context.Context, tasks []string) error {
 	return nil
 }
 
-// IsGroupObjectCurrent reports whether a group's desired state has the object, and no later change has made it stale.
-func (s *Store) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
-	err = s.db.QueryRowContext(ctx,
-		`SELECT COUNT(*) > 0 FROM fairlead_group_object WHERE grp = ? AND object = ? AND stale = 0`, group, object).
-		Scan(&current)
-	return current, wrapGroupObjectError(GroupObject{Group: group, Object: object}, err)
-}
-
 // pruneGroupTargetsAndTaskPolls deletes old rows of fairlead_group_target and fairlead_task_poll. It selects the rows
 // by their own age, because older bridges delete rollouts without deleting these rows.
 func (s *Store) pruneGroupTargetsAndTaskPolls(ctx context.Context, age time.Duration) error {

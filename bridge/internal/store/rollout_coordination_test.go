@@ -22,7 +22,6 @@ func TestRolloutJournal_Queries(t *testing.T) {
 		"stop requests":        testStopRequests,
 		"task polls":           testTaskPolls,
 		"retention":            testRolloutRetention,
-		"current objects":      testIsGroupObjectCurrent,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
@@ -183,20 +182,6 @@ func testRolloutRetention(t *testing.T, d *storetest.DB) {
 	} {
 		if got := d.QueryStrings(t, "SELECT "+query); !slices.Equal(got, []string{"new"}) {
 			t.Errorf("%s: got %v, want [new]", query, got)
-		}
-	}
-}
-
-func testIsGroupObjectCurrent(t *testing.T, d *storetest.DB) {
-	s, ctx := d.Open(t), t.Context()
-	for _, object := range []string{"current", "outdated"} {
-		must.NoError(t, s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object,
-			EncryptedManifest: []byte{1}}))
-	}
-	must.NoError(t, s.MarkGroupObjectStale(ctx, "shops", "outdated"))
-	for object, want := range map[string]bool{"current": true, "outdated": false, "missing": false} {
-		if got, err := s.IsGroupObjectCurrent(ctx, "shops", object); got != want || err != nil {
-			t.Errorf("%s: got %t, %v", object, got, err)
 		}
 	}
 }

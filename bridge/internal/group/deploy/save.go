@@ -188,16 +188,16 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 	outdated := s.detail.ObjectsMarkedOutdated
 	s.mu.Unlock()
 	update := s.DesiredState.NewUpdate(s.Set, s.lease.Row.User)
-	// A restart, pause or resume leaves the stored manifest valid.
-	keepsManifest := len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil ||
-		steps[0].Op.GetRolloutPause() != nil || steps[0].Op.GetRolloutResume() != nil)
+	// A scale, restart, pause or resume leaves the stored manifest valid.
+	keepsManifest := !s.HasStep(func(_ string, step plan.Step) bool {
+		return !step.IsRoutine() && step.Op.GetRolloutPause() == nil && step.Op.GetRolloutResume() == nil
+	})
 	if !outdated && !keepsManifest {
-		wasCurrent, err := update.MarkOutdated(ctx, steps, s.claimedObjects())
-		if err != nil {
+		if err := update.MarkOutdated(ctx, s.claimedObjects()); err != nil {
 			return err
 		}
 		s.mu.Lock()
-		s.detail.ObjectsMarkedOutdated, s.detail.ObjectWasUpToDate = true, wasCurrent
+		s.detail.ObjectsMarkedOutdated = true
 		s.mu.Unlock()
 	}
 	if !state.Outcome.Succeeded() {
@@ -212,9 +212,9 @@ func (s *saver) updateDesiredState(ctx context.Context, state rollout.State) err
 		return err
 	}
 	s.mu.Lock()
-	deleted, wasCurrent := slices.Sorted(maps.Keys(s.detail.DeletedObjects)), s.detail.ObjectWasUpToDate
+	deleted := slices.Sorted(maps.Keys(s.detail.DeletedObjects))
 	s.mu.Unlock()
-	return update.Commit(ctx, state, steps, deleted, wasCurrent)
+	return update.Commit(ctx, state, steps, s.claimedObjects(), deleted)
 }
 
 // prepareRollback stores the previous desired state when the first wave starts. It must run before the rollout changes

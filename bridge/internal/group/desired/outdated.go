@@ -85,7 +85,7 @@ func outdatedCause(r *journal.Record, report *rollback.Report) string {
 		return fmt.Sprintf("rollout %s is still running; retry after it finishes", id)
 	case !rollout.Outcome(r.Row.State).Succeeded():
 		return fmt.Sprintf(`its last rollout did not succeed; %s, or run "%s"`, deploy, command)
-	case journal.IsScaleVerb(r.Row.Verb):
+	case journal.IsScaleVerb(r.Row.Verb): // Only the scales of older bridges mark their object.
 		return ""
 	case slices.Contains([]string{journal.DeployVerb, "apply", "create", "replace"}, r.Row.Verb):
 		return fmt.Sprintf("rollout %s stored no manifest that is common to all members; "+

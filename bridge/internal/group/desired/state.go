@@ -25,10 +25,9 @@ const (
 type Store interface {
 	PutGroupObject(ctx context.Context, o store.GroupObject) error
 	AddOutdatedGroupObject(ctx context.Context, o store.GroupObject) error
-	ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error
+	ScaleGroupObject(ctx context.Context, group, object string, replicas *int32) error
 	MarkGroupObjectStale(ctx context.Context, group, object string) error
 	DeleteGroupObject(ctx context.Context, group, object string) error
-	IsGroupObjectCurrent(ctx context.Context, group, object string) (bool, error)
 	GroupObjects(ctx context.Context, group string, limit int) ([]store.GroupObject, error)
 	PruneGroupObjects(ctx context.Context, age time.Duration, limit int, activeGroups ...string) error
 	FindGroupObjects(ctx context.Context, group string, keys []string) ([]store.GroupObject, error)

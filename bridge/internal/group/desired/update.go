@@ -2,6 +2,7 @@ package desired
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -27,22 +28,14 @@ func (s *State) NewUpdate(plans *planset.Set, user string) *Update {
 	return &Update{Set: plans, state: s, user: user}
 }
 
-// MarkOutdated marks every object that the rollout changes as outdated. If the rollout is a scale, it reports whether
-// the object was up to date.
-func (u *Update) MarkOutdated(ctx context.Context, steps []plan.Step,
-	claims map[string]string) (wasCurrent bool, err error) {
-	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
-		if wasCurrent, err = u.state.IsGroupObjectCurrent(ctx, u.Spec.Name,
-			steps[0].Ref.Key()); err != nil {
-			return false, err
-		}
-	}
+// MarkOutdated marks every object that the rollout changes as outdated.
+func (u *Update) MarkOutdated(ctx context.Context, claims map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(Keys(claims))) {
 		if err := u.state.MarkGroupObjectStale(ctx, u.Spec.Name, key); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return wasCurrent, u.addOutdatedObjects(ctx)
+	return u.addOutdatedObjects(ctx)
 }
 
 // addOutdatedObjects adds the objects that the rollout deploys for the first time to the desired state, as outdated. A
@@ -92,10 +85,9 @@ func identityOperation(step plan.Step) (*linkv1.Operation, error) {
 }
 
 // Commit writes the changes of a successful rollout to the desired state. An object that was patched or
-// rolled back stays outdated. deleted has the keys of the deleted objects, and wasCurrent is the result of
-// MarkOutdated.
+// rolled back stays outdated. deleted has the keys of the deleted objects.
 func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.Step,
-	deleted []string, wasCurrent bool) error {
+	claims map[string]string, deleted []string) error {
 	for _, key := range deleted {
 		if err := u.state.DeleteGroupObject(ctx, u.Spec.Name, key); err != nil {
 			return err
@@ -104,8 +96,8 @@ func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.S
 	for _, step := range steps {
 		var err error
 		switch key := step.Ref.Key(); {
-		case step.Op.GetScale() != nil && wasCurrent:
-			err = u.state.ScaleGroupObject(ctx, u.Spec.Name, key, step.Op.GetScale().GetReplicas())
+		case step.Op.GetScale() != nil && len(steps) == 1:
+			err = u.storeReplicas(ctx, claims, step)
 		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.IsJobOrPod() &&
 			len(key) <= maxObjectKeyLength:
 			var hasValues bool
@@ -118,6 +110,17 @@ func (u *Update) Commit(ctx context.Context, state rollout.State, steps []plan.S
 		}
 	}
 	return nil
+}
+
+// storeReplicas stores the result of a scale. A manifest without a namespace is probably in the default namespace.
+func (u *Update) storeReplicas(ctx context.Context, claims map[string]string, step plan.Step) (err error) {
+	for key := range Keys(claims) {
+		if _, isClaimed := claims[key]; isClaimed || step.Ref.Namespace == "default" {
+			err = errors.Join(err,
+				u.state.ScaleGroupObject(ctx, u.Spec.Name, key, new(step.Op.GetScale().GetReplicas())))
+		}
+	}
+	return err
 }
 
 // storeManifest stores a step's operation in the desired state.

@@ -61,10 +61,7 @@ type Detail struct {
 	// ConflictingMembers is the set of members that a conflicting rollout may have changed since the dry run.
 	ConflictingMembers map[string]bool `json:"overlappedMembers,omitempty"`
 	// ObjectsMarkedOutdated is true once this rollout has marked its objects as outdated in the desired state.
-	// ObjectWasUpToDate applies only to a rollout that scales an object. It is true if the object was not already
-	// marked as outdated before this rollout.
 	ObjectsMarkedOutdated bool `json:"outdated,omitempty"`
-	ObjectWasUpToDate     bool `json:"wasCurrent,omitempty"`
 	// AutoRollback is the group's setting when the rollout started. Caller is on whose behalf that rollback runs.
 	AutoRollback bool        `json:"autoRollback,omitempty"`
 	Caller       call.Caller `json:"caller,omitzero"`

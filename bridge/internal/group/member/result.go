@@ -121,6 +121,14 @@ func (a *Result) FailedWith(reason string) bool {
 	return len(failures) == 1 && failures[0].GetReason() == reason
 }
 
+// IsStale reports whether a write failed because the object had changed. It also checks the API server's message,
+// because kubectl's server-side apply reports a conflict only as text.
+func (a *Result) IsStale() bool {
+	failures := a.Outcome.GetFailures()
+	return a.FailedWith("Conflict") ||
+		len(failures) == 1 && strings.Contains(failures[0].GetMessage(), "the object has been modified")
+}
+
 // IsNotFound reports whether the object or its kind does not exist. It also checks the message, because the logs
 // command reports NotFound only as text.
 func (a *Result) IsNotFound() bool {

@@ -72,7 +72,7 @@ func (d *deletion) check(ctx context.Context) (rollback.Decision, member.Result)
 			switch result := r.sendWrite(ctx, dependents[0].DeleteOperation(false), true); {
 			case q.IsInert && result.FailedWith("Forbidden"):
 				d.isForbidden[q.Kind] = true
-			case !result.OK() && !result.FailedWith("Conflict"):
+			case !result.OK() && !result.IsStale():
 				return r.keepAfterFailure(ctx, "cannot delete its "+q.Kind+" dependents", result)
 			}
 		}
@@ -142,7 +142,7 @@ func (d *deletion) deleteDependents(ctx context.Context) member.Result {
 			continue
 		}
 		result := d.deleteMatches(ctx, q)
-		for attempt := 1; result.FailedWith("Conflict") && attempt < maxRestoreAttempts; attempt++ {
+		for attempt := 1; result.IsStale() && attempt < maxRestoreAttempts; attempt++ {
 			result = d.deleteMatches(ctx, q)
 		}
 		if !result.OK() {
@@ -169,7 +169,7 @@ func (d *deletion) deleteMatches(ctx context.Context, q rollback.Query) member.R
 			o.Objection = forbidden
 		case !d.restorer.DryRun:
 			switch result := d.restorer.sendFollowUpWrite(ctx, o.DeleteOperation(o.Ref.IsController())); {
-			case result.FailedWith("Conflict"):
+			case result.IsStale():
 				last = result
 				continue
 			case q.IsInert && result.FailedWith("Forbidden"):

@@ -31,7 +31,7 @@ func (r *memberRestorer) checkUsers(ctx context.Context, c rollback.Change, live
 	for _, kind := range c.UserKinds() {
 		user := ""
 		visit := func(o plan.Object) {
-			if user == "" && rollback.Uses(o, ref) && !r.wouldBeUndone(o.Ref()) {
+			if user == "" && rollback.Uses(r.predict(o), ref) {
 				user = o.Ref().String()
 			}
 		}
@@ -91,7 +91,7 @@ func (r *memberRestorer) checkReferences(ctx context.Context, c rollback.Change,
 // checkCallers returns a decision with a reason if the API server would keep calling a Service that is to be removed.
 func (r *memberRestorer) checkCallers(ctx context.Context, service plan.Ref) (d rollback.Decision, _ member.Result) {
 	visit := func(o plan.Object) {
-		if rollback.Calls(o, service) && !r.wouldBeUndone(o.Ref()) {
+		if rollback.Calls(r.predict(o), service) {
 			d = rollback.Decision{State: rollback.Failed, ReasonCode: reasoncode.InUse,
 				Reason: o.Ref().String() + " calls it and would fail without it; delete or change that resource first"}
 		}
@@ -114,8 +114,17 @@ func (r *memberRestorer) checkCallers(ctx context.Context, service plan.Ref) (d 
 	return d, member.Success(r.result.Name)
 }
 
-// wouldBeUndone reports whether a dry run counts an object as rolled back, although it still has the change.
-func (r *memberRestorer) wouldBeUndone(ref plan.Ref) bool {
-	state := r.stateOf(ref)
-	return r.DryRun && (state == rollback.Restored || state == rollback.Removed)
+// predict returns a live object as the rollback has left it so far, which differs only in a dry run. It returns nil for
+// a removed object.
+func (r *memberRestorer) predict(live plan.Object) plan.Object {
+	ref := live.Ref()
+	if state := r.stateOf(ref); !r.DryRun || state != rollback.Restored && state != rollback.Removed {
+		return live
+	}
+	for _, c := range r.changes {
+		if c.Ref == ref {
+			return c.Previous()
+		}
+	}
+	return nil
 }

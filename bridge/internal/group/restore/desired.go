@@ -18,13 +18,12 @@ func (r *rollbackRun) hasRestoredDesiredState() bool {
 
 // laterDesiredChanges describes how later rollouts have changed the desired state of the target's objects.
 type laterDesiredChanges struct {
-	// replaced and scaled are sets of keys. unknownReplicas has the scaled objects whose scale did not succeed.
-	replaced, scaled, unknownReplicas map[string]bool
+	// replaced and scaled are sets of keys.
+	replaced, scaled map[string]bool
 }
 
 func newLaterDesiredChanges() laterDesiredChanges {
-	return laterDesiredChanges{replaced: map[string]bool{}, scaled: map[string]bool{},
-		unknownReplicas: map[string]bool{}}
+	return laterDesiredChanges{replaced: map[string]bool{}, scaled: map[string]bool{}}
 }
 
 func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
@@ -37,10 +36,8 @@ func (c laterDesiredChanges) addRollout(target, other *journal.Record) {
 	keys := desired.Keys(other.Detail.ClaimedObjects)
 	if journal.Replaces(other.Row.Verb, target.Row.Verb) {
 		maps.Copy(c.replaced, keys)
-		return
-	}
-	if maps.Copy(c.scaled, keys); !succeeded || !other.Detail.ObjectWasUpToDate {
-		maps.Copy(c.unknownReplicas, keys)
+	} else if succeeded || other.IsUnfinished() {
+		maps.Copy(c.scaled, keys)
 	}
 }
 
@@ -88,20 +85,21 @@ func (r *rollbackRun) restoreDesiredObject(ctx context.Context, key string, late
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
 	i := slices.IndexFunc(r.previousDesired.Objects, func(o desired.SnapshotObject) bool { return o.Key == key })
-	if i < 0 {
-		return r.DesiredState.DeleteGroupObject(ctx, r.target.Row.Group, key)
+	group, changedManifest := r.target.Row.Group, r.target.Detail.ObjectsMarkedOutdated
+	switch {
+	case i < 0 && changedManifest:
+		return r.DesiredState.DeleteGroupObject(ctx, group, key)
+	case i < 0:
+		return nil
 	}
 	o := r.previousDesired.Objects[i]
-	if later.scaled[key] { // The members keep the replicas of the later scale.
-		current, err := r.DesiredState.FindGroupObjects(ctx, r.target.Row.Group, []string{key})
-		if err != nil {
+	if !later.scaled[key] { // Otherwise, the members keep the replicas of the later scale.
+		if err := r.DesiredState.ScaleGroupObject(ctx, group, key, o.Replicas); err != nil {
 			return err
 		}
-		if len(current) == 0 || later.unknownReplicas[key] {
-			o.UntrackedChangeCount++
-		} else {
-			o.Replicas = current[0].Replicas
-		}
 	}
-	return r.DesiredState.Restore(ctx, r.target.Row.Group, o)
+	if !changedManifest {
+		return nil
+	}
+	return r.DesiredState.Restore(ctx, group, o)
 }

@@ -90,7 +90,7 @@ func (r *memberRestorer) deleteBlockingPods(ctx context.Context, c rollback.Chan
 			o.State, o.Reason = rollback.Kept, "it blocks its StatefulSet, but "+objection
 		} else if result := r.writeIfAllowed(ctx, c, func(ctx context.Context) member.Result {
 			return r.sendWrite(ctx, pod.DeleteOperation(false), r.DryRun)
-		}); !result.OK() && !(r.DryRun && result.FailedWith("Conflict")) {
+		}); !result.OK() && !(r.DryRun && result.IsStale()) {
 			continue
 		}
 		r.result.Objects = append(slices.DeleteFunc(r.result.Objects, func(earlier rollback.ObjectResult) bool {

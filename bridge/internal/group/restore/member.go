@@ -133,12 +133,12 @@ func (r *memberRestorer) restoreObject(ctx context.Context, c rollback.Change) {
 	for range maxRestoreAttempts {
 		d, result = r.tryRestore(ctx, c, interrupted)
 		interrupted = interrupted || d.Action == rollback.Recreate ||
-			d.Action == rollback.Remove && !result.FailedWith("Conflict")
+			d.Action == rollback.Remove && !result.IsStale()
 		// Decide again after a race, and after a write that was lost or not sent. The live object shows whether the
 		// write took effect.
 		lost := result.Err == nil && result.Outcome.GetState() != linkv1.Outcome_STATE_DONE ||
 			result.IsDisconnected() && d.Action != rollback.NoAction
-		if result.OK() || !lost && !result.FailedWith("Conflict") && !result.FailedWith("AlreadyExists") ||
+		if result.OK() || !lost && !result.IsStale() && !result.FailedWith("AlreadyExists") ||
 			ctx.Err() != nil {
 			break
 		}

@@ -41,7 +41,7 @@ func (r *memberRestorer) isInconclusive(c rollback.Change, result member.Result)
 	if result.IsDryRunUnsupported() {
 		return true
 	}
-	isRejected := result.Err == nil && len(result.Outcome.GetFailures()) > 0 && !result.FailedWith("Conflict")
+	isRejected := result.Err == nil && len(result.Outcome.GetFailures()) > 0 && !result.IsStale()
 	return isRejected && slices.ContainsFunc(r.changes, func(other rollback.Change) bool {
 		return other.Ref != c.Ref && (other.Intercepts() || other.Defines(c.Ref) ||
 			other.Ref.IsController() && result.FailedWith(webhookUnavailable))

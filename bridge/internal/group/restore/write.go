@@ -132,7 +132,7 @@ func (r *memberRestorer) patchRemainingFields(ctx context.Context, c rollback.Ch
 		if op == nil {
 			return member.Success(r.result.Name)
 		}
-		if result = r.sendFollowUpWrite(ctx, op); !result.FailedWith("Conflict") || attempt == maxRestoreAttempts {
+		if result = r.sendFollowUpWrite(ctx, op); !result.IsStale() || attempt == maxRestoreAttempts {
 			return result
 		}
 		if current, result = r.readLiveObject(ctx, c); !result.OK() {

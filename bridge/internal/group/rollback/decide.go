@@ -83,7 +83,7 @@ func Changes(entries []Entry, outcomes []Outcome, period Period) []Change {
 
 func (c Change) rank() int {
 	switch {
-	case c.Intercepts():
+	case c.Intercepts(), c.IsCreation() && c.IsUsedByPods(): // The order of removals is reversed.
 		return -1
 	case c.Ref.HasKind("pod"):
 		return 2
@@ -112,6 +112,9 @@ func (c Change) MayTouchSecret() bool {
 func (c Change) IsAlwaysKept() bool {
 	return c.isUncertain || c.IsCreation() && (holdsData(c.Ref) || c.Ref.HasKind("job"))
 }
+
+// Previous returns the object before the rollout, or nil.
+func (c Change) Previous() plan.Object { return c.before }
 
 // Stored returns a stored version of the object, or nil. Decide needs the live object in the same API version.
 func (c Change) Stored() plan.Object {

@@ -67,7 +67,7 @@ func (p *planner) loadRollouts(ctx context.Context, items []*item) error {
 		c := change{verb: r.Row.Verb, startedAt: time.UnixMilli(r.Row.StartedAt), description: "another rollout"}
 		c.endedAt = c.startedAt.Add(r.Row.Age - r.Row.HeartbeatAge)
 		c.isDesired = r.Row.ID == stored.ID || r.Row.Group == p.spec.Name && !c.startedAt.Before(o.DeployedAt) &&
-			(c.verb == journal.SyncVerb || journal.IsScaleVerb(c.verb))
+			(c.verb == journal.SyncVerb || journal.IsScaleVerb(c.verb) && r.State.Outcome.Succeeded())
 		if registry.CanViewMembers(p.visible, r.State.Members) {
 			c.description = fmt.Sprintf("rollout %s (%s) of group %s", r.Row.ID, c.verb, r.Row.Group)
 		}
