@@ -16,6 +16,8 @@ type rollbackPlan struct {
 	conflicts []string
 	// mayRefuse is true if it is correct both to restore the cluster and to leave it untouched.
 	mayRefuse bool
+	// isDeploy is true for the rollback of a deploy. wasScaled is true if the replicas were set after the rollout.
+	isDeploy, wasScaled bool
 	// keepsWidget is true if the rollout created the custom resource, which a rollback keeps.
 	keepsWidget bool
 	// leavesConfiguration is true if a created ConfigMap or Secret may stay, which does not block the other resources.
@@ -23,7 +25,12 @@ type rollbackPlan struct {
 }
 
 func planRollback(h history, r *record, n int, current clusterState) *rollbackPlan {
-	p := &rollbackPlan{before: r.before[n], after: r.after[n], current: current, want: maps.Clone(current)}
+	p := &rollbackPlan{before: r.before[n], after: r.after[n], current: current, want: maps.Clone(current),
+		isDeploy: r.verb == deployVerb}
+	p.wasScaled = slices.ContainsFunc(h.after(r), func(later *record) bool {
+		return later.verb == scaleVerb && later.touches(n, deployment)
+	})
+	p.mayRefuse = p.wasScaled && !p.isDeploy
 	for _, k := range slices.Sorted(maps.Keys(r.stated)) {
 		// A later deploy of the same values leaves no trace in the fields, but it still states them.
 		p.mayRefuse = p.mayRefuse || h.after(r).lastDeploy(n, k) != nil
@@ -85,16 +92,18 @@ func (p *rollbackPlan) planRestore(k kind) {
 // addThirdValue classifies a later write to a field that the rollout changed.
 func (p *rollbackPlan) addThirdValue(k kind, path string) {
 	switch value := p.current[k][path]; {
-	case path == restartPath, path == replicasPath && value == autoscaledReplicas && p.current[autoscaler] != nil:
-	case path == replicasPath && (value == autoscaledReplicas || p.current[autoscaler] != nil || p.before[k] == nil):
-		p.mayRefuse = true
+	case path == restartPath:
+	case path == replicasPath:
+		// A scale never keeps a bad release. If the rollout only set the replicas, nothing is left to restore.
+		p.wasScaled = p.wasScaled || value != autoscaledReplicas || p.current[autoscaler] == nil
+		p.mayRefuse = p.mayRefuse || !p.isDeploy
 	default:
 		p.conflicts = append(p.conflicts, fmt.Sprintf("%s has %s %q", k, path, value))
 	}
 }
 
 // mismatches returns the paths in which a restored resource is wrong. A later restart and an autoscaler's replicas can
-// either stay or be reverted. However, replicas that the rollout changed must be reverted if no autoscaler remains.
+// either stay or be reverted. A later scale stays too. The replicas of a removed autoscaler must be reverted.
 func (p *rollbackPlan) mismatches(k kind, live fields) []string {
 	if (p.keepsWidget || p.leavesConfiguration) && k.isConfiguration() && p.want[k] == nil && live != nil {
 		return live.differing(p.current[k])
@@ -105,7 +114,7 @@ func (p *rollbackPlan) mismatches(k kind, live fields) []string {
 		case restartPath:
 			return isKept && live[path] != p.after[k][path]
 		case replicasPath:
-			return isKept && p.want[autoscaler] != nil ||
+			return isKept && (p.wasScaled || p.want[autoscaler] != nil) ||
 				isReverted && p.want[autoscaler] == nil && p.current[autoscaler] != nil
 		}
 		return false

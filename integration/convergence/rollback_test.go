@@ -84,10 +84,15 @@ func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rol
 			s.requireState(rollbackIsAllOrNothing, current, n)
 		}
 	}
-	if r.isIncomplete = len(r.restored) < len(r.clusters); r.isIncomplete == succeeded {
+	// A cluster that got the change from a later sync is not restored by this rollback.
+	wasSynced := slices.ContainsFunc(s.history.after(r), func(later *record) bool {
+		return later.route == syncRoute && !slices.Contains(r.clusters, later.clusters[0]) &&
+			findRefusal(result, s.env.accounts[later.clusters[0]]) != nil
+	})
+	if r.isIncomplete = len(r.restored) < len(r.clusters); (r.isIncomplete || wasSynced) == succeeded {
 		s.fail(rollbackResultIsTrue, "success is %t, but the result is %v", succeeded, result)
 	}
-	if succeeded {
+	if !r.isIncomplete {
 		s.history = slices.DeleteFunc(s.history, func(other *record) bool { return other == r })
 	}
 }

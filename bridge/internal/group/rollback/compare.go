@@ -103,7 +103,7 @@ func (c Change) findEdits(live plan.Object) string {
 	if manifest == nil {
 		manifest = c.after.LastApplied()
 	}
-	if manifest == nil {
+	if manifest == nil && uidOf(c.before) != uidOf(c.after) { // The rollout wrote every field of a new object.
 		manifest = c.after
 	}
 	switch edits := diff.Edits(manifest, c.before, c.after, live); {

@@ -301,7 +301,7 @@ func (c Change) decideUpdated(live plan.Object) Decision {
 	switch {
 	case !conflicts.IsEmpty():
 		return skipEdited(conflicts.Summary())
-	case scaledByOthers && c.Intent.OnlyScales():
+	case scaledByOthers && c.Intent.Manifest == nil && equal(before.ComparableContent(), after.ComparableContent()):
 		return skipEdited("replicas")
 	case equal(map[string]any(target), map[string]any(current)):
 		d.Action = NoAction
