@@ -37,6 +37,18 @@ type history []*record
 
 func (h history) after(r *record) history { return h[slices.Index(h, r)+1:] }
 
+// hasIncompleteBefore reports whether cluster n has an incomplete change from before r to one of the same resources.
+func (h history) hasIncompleteBefore(r *record, n int) bool {
+	for _, earlier := range h[:slices.Index(h, r)] {
+		for k := range r.stated {
+			if earlier.isIncomplete && earlier.touches(n, k) && !slices.Contains(earlier.restored, n) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // desiredState is what a group states about a resource.
 type desiredState struct {
 	// stated is nil if the resource was never deployed, or if isUnknown is true.

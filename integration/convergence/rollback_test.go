@@ -55,7 +55,13 @@ func findRefusal(result *adminv1.Rollback, account string) *adminv1.Rollback_Mem
 
 // checkRollback checks and records a rollback that started from the state in current.
 func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rollback, succeeded bool) {
+	keepsStoppedChange := false
 	for n, account := range s.env.accounts {
+		refusal := findRefusal(result, account)
+		// The cluster must be restored, but its earlier state has the change of a rollout that stopped.
+		if refusal.GetReasonCode() == "FailedEarlier" && s.history.hasIncompleteBefore(r, n) {
+			refusal, keepsStoppedChange = nil, true
+		}
 		if !slices.Contains(r.clusters, n) || slices.Contains(r.restored, n) {
 			s.requireState(nonMemberIsUnchanged, current, n)
 			continue
@@ -65,7 +71,7 @@ func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rol
 				s.fail(existingResourceSurvives, "%s in %s was deleted", k, account)
 			}
 		}
-		plan, refusal := planRollback(s.history, r, n, current[n]), findRefusal(result, account)
+		plan := planRollback(s.history, r, n, current[n])
 		switch {
 		case refusal == nil && len(plan.conflicts) > 0:
 			s.fail(rollbackRefusesEdits, "%s is reported as restored, although %v", account, plan.conflicts)
@@ -89,7 +95,8 @@ func checkRollback(s *sequence, r *record, current snapshot, result *adminv1.Rol
 		return later.route == syncRoute && !slices.Contains(r.clusters, later.clusters[0]) &&
 			findRefusal(result, s.env.accounts[later.clusters[0]]) != nil
 	})
-	if r.isIncomplete = len(r.restored) < len(r.clusters); (r.isIncomplete || wasSynced) == succeeded {
+	r.isIncomplete = len(r.restored) < len(r.clusters)
+	if (r.isIncomplete || wasSynced || keepsStoppedChange) == succeeded {
 		s.fail(rollbackResultIsTrue, "success is %t, but the result is %v", succeeded, result)
 	}
 	if !r.isIncomplete {

@@ -154,3 +154,49 @@ func TestRollBack_RestoresReplicasOfRemovedAutoscaler(t *testing.T) {
 		})
 	}
 }
+
+func TestRollBack_ReportsFailedRolloutBeforeSuccess(t *testing.T) {
+	for name, image := range map[string]string{"rerun": "2", "fix": "3"} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			failed := deployStage(applyWeb("2"))
+			w.failStageIn(t, "shop-00", failed)
+			w.mustRollOut(t, deployStage(applyWeb(image)))
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", failed.id+" --yes")
+			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: failed.id}), "rolled back 1 of 1")
+			w.expect(t, webKey, "1 1 1", imageField)
+			w.expectIdleSync(t)
+		})
+	}
+}
+
+func TestRollBack_IgnoresFailuresOfAcceptedChanges(t *testing.T) {
+	for name, fail := range map[string]func(*testing.T, *fixture){
+		"retried patch": func(t *testing.T, w *fixture) {
+			w.failStageIn(t, "shop-00", newStage("Patch", appendArg()))
+			w.mustRollOut(t, newStage("Patch", appendArg()))
+		},
+		"sync": func(t *testing.T, w *fixture) {
+			w.kubectl("shop-00", inNamespace("delete deployment web"))
+			w.setBehavior("shop-00", crashingImage)
+			w.sync(t)
+			w.setBehavior("shop-00", "")
+		},
+	} {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyWeb("1")))
+			fail(t, w)
+			w.failStageIn(t, "shop-00", deployStage(applyWeb("2")))
+			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
+		})
+	}
+}
+
+func TestRollBack_NamesLaterRollout(t *testing.T) {
+	runWithAutoRollback(t, "another image", func(t *testing.T, w *fixture) {
+		first, second := deployStage(applyWeb("2")), deployStage(applyWeb("3"))
+		w.mustRollOut(t, first)
+		w.mustRollOut(t, second)
+		expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: first.id}), "0 of 3", "rollout "+second.id)
+	})
+}

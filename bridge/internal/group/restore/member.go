@@ -198,11 +198,11 @@ func (r *memberRestorer) decideObject(ctx context.Context, c rollback.Change, in
 	} else if c.Autoscaler.Name != "" && r.stateOf(c.Autoscaler) == rollback.Removed {
 		c = c.RestoringReplicas(live)
 	}
-	reason := r.newerChange(c)
-	if reason == "" && r.mayStopServing(c) {
+	d, reason := c.Decide(live, interrupted), r.newerChange(c)
+	if reason == "" && d.Action != rollback.NoAction && r.mayStopServing(c) {
 		reason = r.laterStages[account]
 	}
-	if d = c.Decide(live, interrupted); d.Action != rollback.NoAction && reason != "" {
+	if reason != "" && (d.Action != rollback.NoAction || d.State == rollback.Skipped) {
 		d = rollback.Decision{State: rollback.Skipped, ReasonCode: reasoncode.Superseded, Reason: reason}
 	}
 	return d, live, result

@@ -18,10 +18,10 @@ import (
 
 // reportOtherRollouts reports the members that lack their previous state because of another rollout.
 func (r *rollbackRun) reportOtherRollouts(ctx context.Context) error {
-	if r.target.State.Outcome.Succeeded() {
-		return r.reportSyncedMembers(ctx)
+	if err := r.reportEarlierFailures(ctx); err != nil || !r.target.State.Outcome.Succeeded() {
+		return err
 	}
-	return r.reportEarlierFailures(ctx)
+	return r.reportSyncedMembers(ctx)
 }
 
 // reportEarlierFailures changes the result of each restored member that has the change of an earlier failed rollout.
@@ -50,7 +50,7 @@ func (r *rollbackRun) reportEarlierFailures(ctx context.Context) error {
 		for _, m := range earlier.State.Members {
 			switch keys := openKeys[m.Name]; {
 			case keys == nil || !m.Changed || restored[m.Name]:
-			case !earlier.State.Outcome.Succeeded():
+			case !earlier.State.Outcome.Succeeded() && row.Verb != journal.SyncVerb: // A sync copies a success.
 				if r.mayHaveRestoredChangeOf(earlier, m.Name, keys) {
 					r.reportEarlierFailure(m.Name, row)
 					delete(openKeys, m.Name)
