@@ -161,6 +161,7 @@ func TestRollBack_ReportsFailedRolloutBeforeSuccess(t *testing.T) {
 			w.mustRollOut(t, deployStage(applyWeb("1")))
 			failed := deployStage(applyWeb("2"))
 			w.failStageIn(t, "shop-00", failed)
+			w.kubectl("shop-00", restartWeb())
 			w.mustRollOut(t, deployStage(applyWeb(image)))
 			expectText(t, w.rollBack(t, restore.RollbackOptions{}), "2 of 3", failed.id+" --yes")
 			expectText(t, w.rollBack(t, restore.RollbackOptions{RolloutID: failed.id}), "rolled back 1 of 1")

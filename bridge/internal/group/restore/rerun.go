@@ -107,7 +107,7 @@ func (r *rollbackRun) mayHaveRestoredChangeOf(earlier *journal.Record, member st
 		switch {
 		case !isClaimed && !isTracked:
 		case before != nil && (after != nil && *before == *after || restored != nil && *before == *restored):
-		case after != nil && restored != nil && after.ContentHash != restored.ContentHash: // It was changed since.
+		case after != nil && restored != nil && !after.HasSameVersion(*restored): // It was changed since.
 		default:
 			return true
 		}
