@@ -171,3 +171,19 @@ func TestDefaultSoak_YieldsToSettings(t *testing.T) {
 		})
 	}
 }
+
+func TestDefaultSoak_CoversUpdatedConfiguration(t *testing.T) {
+	web := applyCommand(strings.Replace(applyWeb("1").stdin, `"image"`,
+		`"spec":{"volumes":[{"name":"a","configMap":{"name":"used"}}]},"image"`, 1))
+	for name, c := range map[string]struct{ configMap, value, want string }{
+		"updated":   {"used", "2", "shop-00: failed during the soak"},
+		"unchanged": {"used", "1", ""},
+		"unused":    {"other", "2", ""},
+	} {
+		runWithDefaults(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deployStage(applyCommand(configMap(c.configMap, "1")), web))
+			w.crashAfter(30*time.Second, "shop-00")
+			expectText(t, w.rollOut(t, deployStage(applyCommand(configMap(c.configMap, c.value)), web)), c.want)
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/group/diff"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
 	"github.com/fairlead/fairlead/bridge/internal/group/plan"
+	"github.com/fairlead/fairlead/bridge/internal/group/rollback"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
@@ -122,8 +123,21 @@ func (f *revisionFinder) recordNewRevisions(member string, changes *memberDiff) 
 			continue
 		}
 		template := podTemplate{workloadKey: step.Ref.Key(), hash: o.podTemplateHash()}
-		f.addTemplate(member, template, f.unprovenMembers[step.Ref.Key()][member] || startsRevision(step, o))
+		f.addTemplate(member, template,
+			f.unprovenMembers[step.Ref.Key()][member] || startsRevision(step, o) || changes.updatesConfigurationOf(o))
 	}
+}
+
+// updatesConfigurationOf reports whether the stage updates a ConfigMap or Secret that a workload uses. A reloader or
+// a volume delivers that update without a change to the workload's manifest.
+func (m *memberDiff) updatesConfigurationOf(workload *objectDiff) bool {
+	for _, o := range m.objects {
+		if o.result.Action == diff.Updated && o.ref.HasKind("configMap", "secret") &&
+			o.live.Ref().Namespace == workload.live.Ref().Namespace && rollback.Uses(workload.live, o.ref) {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *revisionFinder) addTemplate(member string, t podTemplate, isNew bool) {
