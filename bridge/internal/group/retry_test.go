@@ -175,3 +175,15 @@ func TestRetry_RejectsPatchAfterAttemptOfOlderRelease(t *testing.T) {
 		w.expect(t, webKey, "[a x] [a] [a]", argsField)
 	})
 }
+
+func TestUndo_RejectsRestartedCanary(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.failStageIn(t, "shop-00", deployStage(applyWeb("2")))
+		w.kubectl("shop-00", restartWeb())
+		expectText(t, w.rollOut(t, newStage("UndoRollout", undoWeb())), "nothing was changed", "group rollback")
+		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
+		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
+		w.expect(t, webKey, "1 1 1", imageField)
+	})
+}

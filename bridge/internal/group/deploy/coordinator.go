@@ -164,6 +164,10 @@ func (c *coordinator) selectMembers(ctx context.Context,
 			account.Phase, account.Problem = rollout.Skipped, r.Problem
 		case r.Code != rollout.Success:
 			account.Phase, account.Problem = rollout.Failed, r.Problem
+		case slices.Contains(history.restartedMembers, name):
+			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.ConcurrentChange,
+				`%s was restarted, so an undo would revert only the restart; use "fairlead group rollback"`,
+				changes[0].Ref)
 		case len(changes) > 0 && changes[0].IsUncertain:
 			account.Phase, account.Problem = rollout.Failed, rollout.Problemf(reasoncode.OutcomeUnknown,
 				"an older bridge did not record whether its last rollout changed %s; deploy the previous version instead",

@@ -23,6 +23,8 @@ type historyLookup struct {
 	// undoableChanges lists, by member, the changes that incomplete rollouts made. An undo rolls back only the members
 	// in this map. If the map is nil, an undo rolls back all members.
 	undoableChanges map[string][]journal.UndoableChange
+	// restartedMembers run such a change and were restarted since, so an undo would revert only the restart.
+	restartedMembers []string
 }
 
 // nonIdempotentStep returns the plan's step, and true if the plan consists of a single JSON patch, restart or undo.
@@ -65,7 +67,7 @@ func (h *historyLookup) loadHistory(ctx context.Context) error {
 // that the dry run reports the error.
 func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client,
 	agentDeadline time.Time) (members []string, err error) {
-	keep := make([]bool, len(h.Members))
+	keep, restarted := make([]bool, len(h.Members)), make([]bool, len(h.Members))
 	member.ForEach(h.Members, func(i int, account string) {
 		changes := h.undoableChanges[account]
 		if len(changes) == 0 {
@@ -75,9 +77,15 @@ func (h *historyLookup) membersToUndo(ctx context.Context, client member.Client,
 		keep[i] = !a.OK() || live != nil && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
 			return c.MayHaveTemplate(live.Fingerprint().PodTemplateHash)
 		})
+		restarted[i] = !keep[i] && slices.ContainsFunc(changes, func(c journal.UndoableChange) bool {
+			return c.HasVersion(live.Fingerprint())
+		})
 	})
 	for i, account := range h.Members {
-		if keep[i] {
+		if restarted[i] {
+			h.restartedMembers = append(h.restartedMembers, account)
+		}
+		if keep[i] || restarted[i] {
 			members = append(members, account)
 		}
 	}

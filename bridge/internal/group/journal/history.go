@@ -83,6 +83,12 @@ func (c UndoableChange) MayHaveTemplate(hash string) bool {
 	return c.FingerprintBefore == nil || hash != c.FingerprintBefore.PodTemplateHash
 }
 
+// HasVersion reports whether a live object runs a version that the change introduced, even after a restart.
+func (c UndoableChange) HasVersion(live plan.Fingerprint) bool {
+	return c.FingerprintBefore != nil && c.FingerprintAfter != nil && c.FingerprintAfter.HasSameVersion(live) &&
+		!c.FingerprintBefore.HasSameVersion(live) && c.FingerprintBefore.PodTemplateHash != live.PodTemplateHash
+}
+
 // CreatedRevision reports whether the rollout may have changed the pod template of an object in any member.
 func (r *Record) CreatedRevision(key string) bool {
 	return slices.ContainsFunc(r.State.Members, func(m rollout.Member) bool {
