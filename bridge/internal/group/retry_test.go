@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -185,5 +186,16 @@ func TestUndo_RejectsRestartedCanary(t *testing.T) {
 		expectText(t, w.rollBack(t, restore.RollbackOptions{}), "rolled back 1 of 1")
 		w.mustRollOut(t, newStage("UndoRollout", undoWeb()))
 		w.expect(t, webKey, "1 1 1", imageField)
+	})
+}
+
+func TestRetry_SkipsMemberThatWasRestartedAgain(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deployStage(applyWeb("1")))
+		w.failStageIn(t, "shop-01", newStage("RollingRestart", restartWeb()))
+		w.kubectl("shop-00", restartWeb())
+		w.changed = nil
+		w.mustRollOut(t, newStage("RollingRestart", restartWeb()))
+		expectText(t, fmt.Sprint(w.changed), "[shop-01 shop-02]")
 	})
 }

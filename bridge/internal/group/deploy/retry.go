@@ -95,13 +95,13 @@ func (e *execution) inheritChange(ctx context.Context, account string, attempt e
 	case t.FingerprintBefore == nil:
 	case t.FingerprintBefore.UID != current.UID:
 		isAbsent = true
+	case step.Op.GetRolloutRestart() != nil: // Any later template has restarted the pods too.
+		isPresent = t.FingerprintBefore.PodTemplateHash != current.PodTemplateHash
+		isAbsent = !isPresent
 	case before != nil && after != nil:
 		isPresent, isAbsent = findChange(patchableFields(before), patchableFields(after), patchableFields(live))
 	case t.FingerprintBefore.FullHash == current.FullHash: // At most the replicas differ, which can be set again.
 		isAbsent = true
-	case step.Op.GetRolloutRestart() != nil:
-		isPresent = t.FingerprintBefore.PodTemplateHash != current.PodTemplateHash
-		isAbsent = !isPresent
 	default:
 		isPresent = t.FingerprintAfter != nil && *t.FingerprintAfter == current
 	}
