@@ -292,11 +292,15 @@ func (s *fixture) testSync(t *testing.T) {
 		outOfSync := map[string]string{}
 		for _, a := range response.Msg.GetAccounts() {
 			for _, l := range a.GetLacked() {
-				outOfSync[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(), l.GetProblem())
+				outOfSync[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(),
+					l.GetProblemCode())
 			}
 		}
 		want := map[string]string{s.accounts[1]: "deployment/shop/steady-web missing=false ",
 			s.accounts[2]: "deployment/shop/steady-web missing=true "}
+		for _, account := range s.accounts { // testWaveFails has left a stopped rollout.
+			want[account] += "deployment/shop/picky-web missing=false Outdated"
+		}
 		if !maps.Equal(outOfSync, want) {
 			t.Errorf("dry run %t: %v", dryRun, response.Msg)
 		}

@@ -31,9 +31,9 @@ each wave to become healthy. If the command is interrupted or loses its connecti
 stops. To follow the progress, run "fairlead group status GROUP --watch" in another terminal.
 
 A sync creates missing resources and updates those that are older than the group's last deploy. It
-skips manual edits, and changes that are or may be newer, unless you pass --overwrite. It always skips
-resources whose stored state is outdated, for example after a patch or a stopped rollout. The output
-names the cause and the next step.
+skips manual edits, and changes that are or may be newer, unless you pass --overwrite. It always
+skips resources whose stored state is outdated, for example after a patch or a stopped rollout. The
+output names the cause and the next step.
 
 The exit code is 0 only if no drift remains in the selected clusters, or would remain for --dry-run.`,
 		Example: `  fairlead group sync eu-shops --dry-run
