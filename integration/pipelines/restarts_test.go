@@ -3,6 +3,7 @@ package pipelines
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/integration/orca"
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 	"github.com/fairlead/fairlead/internal/testing/must"
-	"github.com/fairlead/fairlead/testenv"
+	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
 // TestGroupRestarts stops components of the shared environment during a rollout, so its cases run one at a time. It
@@ -45,10 +46,13 @@ func agentLostAfterChange(c *testCase) {
 	c.openGate(canary, second)
 	// The stage timeout only ends the case if the group does not detect the lost member.
 	id := c.start(c.deploy(c.gated(c.deployment("web:1"))).withTimeout(4 * stageTimeout))
-	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
-		_, err := c.clusters[third].kube.AppsV1().Deployments(c.namespace).Get(ctx, "web", metav1.GetOptions{})
-		return err
-	}))
+	// Wait for the agent's response too. Without it, the rollout would wait for the result of the apply instead.
+	awaitRollout(c, &orca.Execution{ID: id}, "has changed the third cluster", func(r *adminv1.Rollout) bool {
+		waves := r.GetWaves()
+		return len(waves) == 2 && slices.ContainsFunc(waves[1].GetMembers(), func(m *adminv1.Rollout_Member) bool {
+			return m.GetAccount() == c.clusters[third].account && m.GetState() == "progressing"
+		})
+	})
 	must.NoError(c.t, c.env.Stop(c.ctx, "agent", third, true))
 	c.t.Cleanup(func() { must.NoError(c.t, c.env.Start(context.Background(), "agent", third)) })
 	c.expectMemberNamed(c.awaitStatus(id, orca.Terminal), third)
