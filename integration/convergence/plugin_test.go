@@ -50,7 +50,7 @@ func newPluginRequest[T any](env *environment, message *T) *connect.Request[T] {
 
 // call runs the rollout until it ends or needs plans.
 func (s *stage) call(plannedWave uint32) error {
-	s.request.PlannedWave = plannedWave
+	s.request.PlannedWave, s.nextWave, s.result = plannedWave, 0, nil
 	stream, err := s.env.plugin.Rollout(s.ctx, newPluginRequest(s.env, s.request))
 	if err != nil {
 		return err
@@ -59,7 +59,9 @@ func (s *stage) call(plannedWave uint32) error {
 	for stream.Receive() {
 		frame := stream.Msg()
 		s.request.Recorded = s.request.GetRecorded() || frame.GetRecorded()
-		s.nextWave, s.result = frame.GetPlan().GetWave(), frame.GetResult()
+		if frame.GetEnd() != nil { // A keep-alive frame can follow the result.
+			s.nextWave, s.result = frame.GetPlan().GetWave(), frame.GetResult()
+		}
 	}
 	if s.nextWave == 0 && s.result == nil {
 		return cmp.Or(stream.Err(), io.ErrUnexpectedEOF)
