@@ -30,7 +30,8 @@ func (g *GroupsHandler) RollBackRollout(ctx context.Context,
 		return nil, rolloutError(err)
 	}
 	result := rolloutToProto(ctx, status)
-	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) && report != nil && report.GetNextStep() == "" {
+	if report := result.GetRollback(); m.GetId() == "" && journal.IsRoutineVerb(status.Verb) &&
+		report != nil && report.GetNextStep() == "" {
 		report.NextStep = fmt.Sprintf(`the newest rollout is only a %s, so the release stays; to roll back the `+
 			`release, add its ID from "fairlead group show %s"`, status.Verb, shell.Quote(status.Group))
 	}

@@ -184,30 +184,11 @@ func jsonEqual(a, b any) bool {
 	case []any:
 		b, isList := b.([]any)
 		return isList && slices.EqualFunc(a, b, jsonEqual)
+	case json.Number: // Clouddriver writes 2 as 2.0 if it read the number from a cluster.
+		b, _ := b.(json.Number)
+		first, errFirst := a.Float64()
+		second, errSecond := b.Float64()
+		return errFirst == nil && errSecond == nil && first == second
 	}
-	return containsFields(b, a)
-}
-
-// containsFields reports whether actual has every field of want, with the same value.
-func containsFields(actual, want any) bool {
-	switch want := want.(type) {
-	case map[string]any:
-		actual, isMap := actual.(map[string]any)
-		for key, value := range want {
-			if !isMap || !containsFields(actual[key], value) {
-				return false
-			}
-		}
-		return true
-	case []any:
-		actual, isList := actual.([]any)
-		return isList && slices.EqualFunc(actual, want, containsFields)
-	case json.Number:
-		// Compare numbers by value, because Clouddriver writes 2 as 2.0 if it read the number from a cluster.
-		actual, _ := actual.(json.Number)
-		a, errA := actual.Float64()
-		b, errB := want.Float64()
-		return errA == nil && errB == nil && a == b
-	}
-	return reflect.DeepEqual(actual, want)
+	return reflect.DeepEqual(a, b)
 }
