@@ -31,6 +31,8 @@ type clouddriverComponent struct {
 	stockAccounts []stockAccount
 	// fiat and front50 are nil unless authorization is enabled.
 	fiat, front50 *Service
+	// orca is nil unless the environment runs Orca.
+	orca *Service
 	// redisPort is the port of the Redis server that replaces the database, or 0.
 	redisPort int
 	// pluginJar is empty if Clouddriver runs without the plugin. bridgeURL and secretFile identify the bridge's plugin
@@ -121,6 +123,9 @@ func (c *clouddriverComponent) config() map[string]any {
 			config["credentials"] = map[string]any{"poller": map[string]any{"enabled": true,
 				"types": map[string]any{"kubernetes": map[string]any{"reloadFrequencyMs": 1000}}}}
 		}
+	}
+	if c.orca != nil {
+		config["services"].(map[string]any)["orca"] = c.orca.endpoint()
 	}
 	extensibility := map[string]any{"plugins-root-path": c.file("plugins"), "enable-default-repositories": false}
 	if c.pluginJar != "" {

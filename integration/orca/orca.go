@@ -38,9 +38,9 @@ type Execution struct {
 
 // Stage is one stage of an execution.
 type Stage struct {
-	RefID, Type, Status string
-	Outputs             map[string]any
-	Context             struct {
+	ID, RefID, Type, Status string
+	Outputs                 map[string]any
+	Context                 struct {
 		Exception struct {
 			Details struct {
 				Error  string

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fairlead/fairlead/integration/orca"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 	"github.com/fairlead/fairlead/internal/testing/must"
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 	"github.com/fairlead/fairlead/testenv"
@@ -114,44 +114,38 @@ func awaitRollout(
 	return found
 }
 
-func isPaused(r *adminv1.Rollout) bool { return strings.HasPrefix(r.GetReason(), "paused") }
-
-// abortWhenPaused waits until the rollout of a stopped pipeline has paused, aborts it, and waits for its task to fail.
-func abortWhenPaused(c *testCase, e *orca.Execution) {
+// awaitStopped waits until the rollout of a pipeline has stopped for a reason, and its task has failed.
+func awaitStopped(c *testCase, e *orca.Execution, code reasoncode.Code) {
 	c.t.Helper()
-	_, err := c.admin.AbortRollouts(c.ctx, connect.NewRequest(&adminv1.AbortRolloutsRequest{
-		Group: c.account, Id: awaitRollout(c, e, "is paused", isPaused).GetId(),
-	}))
-	must.NoError(c.t, err)
+	awaitRollout(c, e, "has the reason "+string(code), func(r *adminv1.Rollout) bool {
+		return r.GetReasonCode() == string(code)
+	})
 	if task := c.awaitTask(e); !task.Status.Failed {
 		c.t.Errorf("want a failed Clouddriver task, got %q", task.Status.Status)
 	}
 }
 
-// expectStopped asserts that the rollout of a stopped pipeline pauses, and that it does not continue when the canary
+// expectStopped asserts that the rollout of a stopped pipeline ends, and that it does not continue when the canary
 // becomes healthy.
-func expectStopped(c *testCase, e *orca.Execution, laterWave map[int][]string) {
+func expectStopped(c *testCase, e *orca.Execution, code reasoncode.Code, laterWave map[int][]string) {
 	c.t.Helper()
-	awaitRollout(c, e, "is paused", isPaused)
+	awaitStopped(c, e, code)
 	c.openGate(canary)
-	awaitRollout(c, e, "is paused after a healthy canary", func(r *adminv1.Rollout) bool {
-		return isPaused(r) && r.GetWaves()[0].GetMembers()[0].GetState() == "healthy"
-	})
-	abortWhenPaused(c, e)
+	c.awaitState(canary, healthyWeb(badImage)...)
 	c.expectIn(canary, healthyWeb(badImage)...)
 	c.expectUntouched(laterWave)
 }
 
 func cancelStopsWaves(c *testCase) {
 	stage, laterWave := prepareBadRollout(c)
-	expectStopped(c, c.cancel(c.startBlocked(stage, badImage)), laterWave)
+	expectStopped(c, c.cancel(c.startBlocked(stage, badImage)), reasoncode.PipelineCanceled, laterWave)
 }
 
 func stageTimeoutStopsWaves(c *testCase) {
 	stage, laterWave := prepareBadRollout(c)
 	e := c.runToFailure(stage.withTimeout(stageTimeout))
 	c.expectError(e, "timed out")
-	expectStopped(c, e, laterWave)
+	expectStopped(c, e, reasoncode.StageTimedOut, laterWave)
 }
 
 // The canary is healthy again after the undo, but not with the change of the canceled pipeline.

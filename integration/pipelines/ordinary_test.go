@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/fairlead/fairlead/integration/orca"
+	"github.com/fairlead/fairlead/internal/reasoncode"
 )
 
 // stageTimeout ends stages that can never succeed. It leaves enough time to reach the first wave on a busy machine.
@@ -76,7 +77,7 @@ func deployNeverReady(c *testCase) {
 	e := c.runToFailure(c.deploy(c.deployment(unreadyImage)).withTimeout(stageTimeout))
 	c.expectError(e, "timed out")
 	if c.isGroup() {
-		abortWhenPaused(c, e)
+		awaitStopped(c, e, reasoncode.StageTimedOut)
 	}
 	c.expectOnlyInFirstWave("Deployment web web:unready x2", "Pods web:unready unready x2")
 }

@@ -31,6 +31,7 @@ func groupChecks() []check {
 	return []check{
 		{"groups-available", "every group is available to Clouddriver", groupsSkipReason, checkUnavailableGroups},
 		{"groups-rollouts", "no rollout is stopped, interrupted or paused", groupsSkipReason, checkRollouts},
+		{"groups-orca", "the plugin can ask Orca whether a pipeline was canceled", groupsSkipReason, checkOrca},
 	}
 }
 
@@ -56,4 +57,19 @@ func checkRollouts(_ context.Context, env *checkInput) (findings []Finding) {
 		findings = append(findings, Finding{Level: Skipped, Text: "cannot check rollouts: " + err.Error()})
 	}
 	return findings
+}
+
+// checkOrca shows the plugin's result, because only Clouddriver has Orca's address and the certificates for it.
+func checkOrca(_ context.Context, env *checkInput) []Finding {
+	if env.Plugin == nil || env.Plugin.SelfCheck == nil || env.Plugin.SelfCheck.OrcaError == nil {
+		return []Finding{{Level: Skipped,
+			Text: "no plugin has contacted Orca; Clouddriver may be starting, or its plugin may be outdated"}}
+	}
+	if text := env.Plugin.SelfCheck.GetOrcaError(); text != "" {
+		return warningFinding(reasoncode.Unreachable,
+			"the rollout of a canceled pipeline ends only after 15 minutes, because the plugin cannot query Orca: "+text,
+			"check that Clouddriver can connect to Orca at its services.orca.baseUrl, and that the pipeline's user "+
+				"has READ permission on the application")
+	}
+	return nil
 }

@@ -159,6 +159,9 @@ func (b *fakeBridge) RolloutSignals(ctx context.Context, id string) (s store.Rol
 		if at, polled := b.polls[b.journal[id].TaskID]; polled {
 			s.TaskWasPolled, s.TimeSinceLastPoll = true, time.Since(at)
 		}
+		if at := b.polls["paused:"+id]; at.After(b.polls[b.journal[id].TaskID]) {
+			s.PipelineIsPaused, s.TimeSincePauseReport = true, time.Since(at)
+		}
 	})
 	return s, cmp.Or(err, notFound)
 }
@@ -169,6 +172,22 @@ func (b *fakeBridge) RecordTaskPolls(ctx context.Context, tasks []string) error 
 			b.polls[task] = time.Now()
 		}
 	})
+}
+
+func (b *fakeBridge) RecordPipelinePause(ctx context.Context, id string) error {
+	return b.RecordTaskPolls(ctx, []string{"paused:" + id})
+}
+
+func (b *fakeBridge) UnpolledRollouts(ctx context.Context, silence time.Duration, limit int) ([]store.Rollout, error) {
+	list, err := b.rows(ctx, "Unpolled", func(r *journalRow) bool {
+		return r.State == "running" && r.Verb != store.RollbackVerb && r.TaskID != "" && r.ExecutionHeader != "" &&
+			min(time.Since(time.UnixMilli(r.StartedAt)), time.Since(b.polls[r.TaskID]),
+				time.Since(b.polls["paused:"+r.ID])) > silence
+	})
+	for i, r := range list {
+		list[i] = store.Rollout{ID: r.ID, User: r.User, ExecutionHeader: r.ExecutionHeader}
+	}
+	return list[:min(limit, len(list))], err
 }
 
 // rows is like rowsWithDetail, but also omits the detail.

@@ -124,3 +124,13 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 func (g *Groups) MarkTasksPolled(ctx context.Context, tasks []string) error {
 	return g.journal.MarkTasksPolled(ctx, tasks)
 }
+
+// ListOverdueStages implements plugin.GroupRunner.
+func (g *Groups) ListOverdueStages(ctx context.Context) (*clouddriverv1.ListOverdueStagesResponse, error) {
+	return g.Supervisor.ListOverdueStages(ctx)
+}
+
+// ReportStage implements plugin.GroupRunner.
+func (g *Groups) ReportStage(ctx context.Context, report *clouddriverv1.ReportStageRequest) error {
+	return g.Supervisor.ReportStage(ctx, report)
+}

@@ -102,6 +102,28 @@ func (c contract) testSignals(ctx context.Context) {
 	}
 }
 
+func (c contract) testUnpolled(ctx context.Context) {
+	c.create(ctx, "command", "running", func(r *store.Rollout) { r.TaskID = "" })
+	c.create(ctx, "direct", "running", func(r *store.Rollout) { r.ExecutionHeader = "" })
+	c.create(ctx, "rollback", "running", func(r *store.Rollout) { r.Verb = store.RollbackVerb })
+	c.createInEachState(ctx)
+	c.expect("")(c.ids(c.UnpolledRollouts(ctx, 24*time.Hour, 10)))
+	for _, isPaused := range []bool{true, false} {
+		c.expect([]store.Rollout{{ID: "running", User: "user", ExecutionHeader: "header"}})(
+			c.UnpolledRollouts(ctx, time.Minute, 10))
+		want := store.RolloutSignals{TaskWasPolled: true, TimeSinceLastPoll: time.Hour}
+		if isPaused {
+			want = store.RolloutSignals{PipelineIsPaused: true, TimeSincePauseReport: time.Hour}
+			must.NoError(c.t, c.RecordPipelinePause(ctx, "running"))
+		} else {
+			must.NoError(c.t, c.RecordTaskPolls(ctx, []string{"task"}))
+		}
+		c.expect("")(c.ids(c.UnpolledRollouts(ctx, time.Minute, 10)))
+		c.advanceHour()
+		c.expect(want)(c.RolloutSignals(ctx, "running"))
+	}
+}
+
 func (c contract) testLists(ctx context.Context) {
 	c.create(ctx, "a", "running")
 	c.advanceHour()

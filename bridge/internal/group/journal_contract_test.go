@@ -31,6 +31,8 @@ type contractStore interface {
 	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
+	RecordPipelinePause(ctx context.Context, id string) error
+	UnpolledRollouts(ctx context.Context, silence time.Duration, limit int) ([]store.Rollout, error)
 	FindRollout(ctx context.Context, id string) ([]store.Rollout, error)
 	RolloutsByID(ctx context.Context, ids []string) ([]store.Rollout, error)
 	RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error)
@@ -78,6 +80,7 @@ func TestRolloutJournal_FakeMatchesStore(t *testing.T) {
 		"abandoned rollouts": contract.testAbandoned, "previous states": contract.testPreviousStates,
 		"pending rollbacks": contract.testPendingRollbacks, "reopen": contract.testReopen,
 		"desired object": contract.testDesiredObject, "desired lists": contract.testDesiredLists,
+		"unpolled rollouts": contract.testUnpolled,
 	}
 	t.Run("fake", func(t *testing.T) {
 		for name, run := range cases {

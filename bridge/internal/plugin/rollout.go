@@ -32,6 +32,10 @@ type GroupRunner interface {
 	// MarkTasksPolled records that Orca has polled the given Clouddriver tasks. A rollout pauses if its task is no
 	// longer polled.
 	MarkTasksPolled(ctx context.Context, tasks []string) error
+	// ListOverdueStages returns the stages that the plugin must read from Orca.
+	ListOverdueStages(ctx context.Context) (*clouddriverv1.ListOverdueStagesResponse, error)
+	// ReportStage stops, pauses or continues a rollout according to the status of its stage.
+	ReportStage(ctx context.Context, report *clouddriverv1.ReportStageRequest) error
 }
 
 // Rollout runs an operation on a group of accounts, and streams its progress to the plugin.

@@ -21,6 +21,8 @@ import (
 
 // fakeGroups records its calls.
 type fakeGroups struct {
+	GroupRunner
+
 	calls    []string
 	duration time.Duration
 	scope    call.ReadScope

@@ -33,6 +33,9 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 		Cache:            truncate.Bytes(reported.GetCache(), maxSelfCheckTextBytes),
 		Error:            truncate.Bytes(reported.GetError(), maxSelfCheckTextBytes),
 	}
+	if reported.OrcaError != nil {
+		result.OrcaError = new(truncate.Bytes(reported.GetOrcaError(), maxSelfCheckTextBytes))
+	}
 	for _, warning := range reported.GetWarnings()[:min(len(reported.GetWarnings()), maxSelfCheckWarnings)] {
 		result.Warnings = append(result.Warnings, truncate.Bytes(warning, maxSelfCheckTextBytes))
 	}
@@ -47,8 +50,10 @@ func (t *selfCheckTracker) record(reported *clouddriverv1.SelfCheck, now time.Ti
 func selfCheckSeverity(result *clouddriverv1.SelfCheck) int {
 	switch {
 	case result.GetError() != "":
-		return 3
+		return 4
 	case len(result.GetWarnings()) > 0:
+		return 3
+	case result.GetOrcaError() != "":
 		return 2
 	case result.GetCommandsVerified():
 		return 1

@@ -91,20 +91,53 @@ type RolloutSignals struct {
 	// poll.
 	TaskWasPolled     bool
 	TimeSinceLastPoll time.Duration
+	// PipelineIsPaused is true if Orca has reported the pipeline as paused since the last poll, and
+	// TimeSincePauseReport is the time since the last such report.
+	PipelineIsPaused     bool
+	TimeSincePauseReport time.Duration
 }
 
 // RolloutSignals returns a rollout's stop request and the time since Orca last polled it. It uses only primary keys.
 func (s *Store) RolloutSignals(ctx context.Context, id string) (signals RolloutSignals, err error) {
-	var age sql.NullInt64
+	var age, pauseAge sql.NullInt64
 	err = s.db.QueryRowContext(ctx, `SELECT c.stop_reason, COALESCE(c.stop_code, ''),
- CAST(`+nowExpression+` AS SIGNED) - p.polled
- FROM fairlead_group_change c LEFT JOIN fairlead_task_poll p ON p.task = c.task WHERE c.id = ?`, id).
-		Scan(&signals.StopReason, &signals.StopCode, &age)
+ CAST(`+nowExpression+` AS SIGNED) - p.polled, CAST(`+nowExpression+` AS SIGNED) - q.polled
+ FROM fairlead_group_change c LEFT JOIN fairlead_task_poll p ON p.task = c.task
+ LEFT JOIN fairlead_task_poll q ON q.task = ? AND q.polled > COALESCE(p.polled, 0)
+ WHERE c.id = ?`, pauseKeyPrefix+id, id).
+		Scan(&signals.StopReason, &signals.StopCode, &age, &pauseAge)
 	if err != nil {
 		return signals, fmt.Errorf("cannot read the signals of rollout %s: %w", id, err)
 	}
 	signals.TaskWasPolled, signals.TimeSinceLastPoll = age.Valid, time.Duration(age.Int64)*time.Millisecond
+	signals.PipelineIsPaused = pauseAge.Valid
+	signals.TimeSincePauseReport = time.Duration(pauseAge.Int64) * time.Millisecond
 	return signals, nil
+}
+
+// pauseKeyPrefix and a rollout's ID form the key of the row in fairlead_task_poll that has the last report of a pause.
+const pauseKeyPrefix = "paused:"
+
+// RecordPipelinePause records that Orca has just reported the pipeline of a rollout as paused.
+func (s *Store) RecordPipelinePause(ctx context.Context, id string) error {
+	return s.RecordTaskPolls(ctx, []string{pauseKeyPrefix + id})
+}
+
+// UnpolledRollouts returns the running rollouts of Orca's tasks that have had neither a poll nor a report of a pause
+// for longer than silence, newest first. It sets only ID, User and ExecutionHeader. The query uses the index
+// state_seen_idx.
+func (s *Store) UnpolledRollouts(ctx context.Context, silence time.Duration, limit int) ([]Rollout, error) {
+	list, err := queryList(ctx, s, `SELECT id, user, execution FROM fairlead_group_change c
+ LEFT JOIN fairlead_task_poll p ON p.task = c.task
+ LEFT JOIN fairlead_task_poll q ON q.task = CONCAT('`+pauseKeyPrefix+`', c.id)
+ WHERE state = 'running' AND verb <> ? AND c.task <> '' AND execution <> ''
+ AND GREATEST(began, COALESCE(p.polled, 0), COALESCE(q.polled, 0)) < `+nowExpression+` - ?
+ ORDER BY began DESC, id LIMIT ?`, []any{RollbackVerb, silence.Milliseconds(), limit},
+		func(r *Rollout) []any { return []any{&r.ID, &r.User, &r.ExecutionHeader} })
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the rollouts that Orca has not polled: %w", err)
+	}
+	return list, nil
 }
 
 // RecordTaskPolls records that Orca has just polled Clouddriver tasks.

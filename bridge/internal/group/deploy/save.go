@@ -75,6 +75,7 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	stored, err := s.Journal.RolloutSignals(ctx, s.id)
 	releaseSlot() // The circuit breaker's query can be slow, and must not delay the writes of other rollouts.
 	signals.OrcaHasPolled, signals.SinceLastOrcaPoll = stored.TaskWasPolled, stored.TimeSinceLastPoll-elapsed
+	signals.PipelineIsPaused, signals.SincePauseReport = stored.PipelineIsPaused, stored.TimeSincePauseReport
 	stop := journal.StopRequest(stored.StopCode, stored.StopReason)
 	switch {
 	case stop.ReasonCode != "":

@@ -38,6 +38,8 @@ type Store interface {
 	StopRollout(ctx context.Context, id string, code reasoncode.Code, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	RecordTaskPolls(ctx context.Context, tasks []string) error
+	RecordPipelinePause(ctx context.Context, id string) error
+	UnpolledRollouts(ctx context.Context, silence time.Duration, limit int) ([]store.Rollout, error)
 
 	FindRollout(ctx context.Context, id string) ([]store.Rollout, error)
 	RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error)

@@ -109,6 +109,10 @@ type Signals struct {
 	// poll.
 	OrcaHasPolled     bool
 	SinceLastOrcaPoll time.Duration
+	// PipelineIsPaused is true if Orca has reported the pipeline as paused since the last poll. SincePauseReport is the
+	// time since the last such report.
+	PipelineIsPaused bool
+	SincePauseReport time.Duration
 	// ProgressSaveDelay is the minimum time between two writes of the state that only record progress. Heartbeats
 	// continue in between. The delay does not apply to a stop, or to a state that must be saved before the next step.
 	ProgressSaveDelay time.Duration

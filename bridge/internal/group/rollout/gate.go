@@ -10,9 +10,10 @@ import (
 const (
 	// OrcaPollTTL is how long after Orca's last poll of the task a rollout may still change members. Orca sleeps for
 	// five seconds between polls, and the plugin holds each poll for up to three seconds. Only a poll's arrival counts.
+	// A StageReport of a running stage also counts as a poll.
 	OrcaPollTTL = 10 * time.Second
-	// OrcaPollTimeout is how long a rollout waits for Orca's next poll before it stops. Orca can take ten minutes to
-	// resume a task whose worker died.
+	// OrcaPollTimeout is how long a rollout waits for Orca's next poll, or its next report of a pause, before it
+	// stops. Orca can take ten minutes to resume a task whose worker died.
 	OrcaPollTimeout = 15 * time.Minute
 	// maxFastWaveDuration is the longest that a wave may take for the next wave to start immediately. After a slower
 	// wave, the next wave waits for a new poll from Orca, which proves that the pipeline was not canceled during the
@@ -68,9 +69,18 @@ func (m *Machine) signalsAllowChange(now time.Time) bool {
 // ReasonCode returns State.ReasonCode without copying the state.
 func (m *Machine) ReasonCode() reasoncode.Code { return m.state.ReasonCode }
 
-// isPaused reports whether the rollout is paused because Orca has stopped polling its task.
+// isPaused reports whether the pipeline is paused, or Orca has stopped polling the rollout's task.
 func (m *Machine) isPaused(now time.Time) bool {
-	return m.journal.signals.OrcaHasPolled && now.Sub(m.journal.orcaPolledAt) > OrcaPollTTL
+	return m.journal.signals.PipelineIsPaused ||
+		m.journal.signals.OrcaHasPolled && now.Sub(m.journal.orcaPolledAt) > OrcaPollTTL
+}
+
+// isAbandoned reports whether Orca has neither polled the task nor confirmed a pause within OrcaPollTimeout.
+func (m *Machine) isAbandoned(now time.Time) bool {
+	if m.journal.signals.PipelineIsPaused {
+		return m.journal.signals.SincePauseReport > OrcaPollTimeout
+	}
+	return m.journal.signals.OrcaHasPolled && now.Sub(m.journal.orcaPolledAt) > OrcaPollTimeout
 }
 
 // stopIfTimedOut stops a rollout that has waited too long for the journal or for Orca.
@@ -79,8 +89,7 @@ func (m *Machine) stopIfTimedOut(now time.Time) {
 	case m.journal.isUnavailable(now):
 		m.Stop(Problemf(reasoncode.DatabaseUnavailable,
 			"the database has been unavailable for %s: %s", m.journal.outageTimeout(), m.journal.lastError))
-	case m.journal.signals.OrcaHasPolled && m.journal.hasLease(now) &&
-		now.Sub(m.journal.orcaPolledAt) > OrcaPollTimeout:
+	case m.journal.hasLease(now) && m.isAbandoned(now):
 		m.Stop(Problemf(reasoncode.StageAbandoned,
 			"Orca has not polled the task for %s; the pipeline was canceled or timed out",
 			OrcaPollTimeout))
@@ -97,6 +106,8 @@ func (m *Machine) updateWaitReason(now time.Time) {
 		reason = Problemf(reasoncode.WaitingForRollout, "waiting for the older rollout %s to stop",
 			m.journal.signals.BlockingRolloutID)
 		m.gate.hasStalePlans = true
+	case m.journal.signals.PipelineIsPaused:
+		reason = Problemf(reasoncode.Paused, "paused: the pipeline is paused")
 	case m.isPaused(now) && m.journal.signals.SinceLastOrcaPoll > OrcaPollTTL:
 		// Also check SinceLastOrcaPoll, which the journal reported. isPaused alone can be true just because the journal
 		// has not been read recently.

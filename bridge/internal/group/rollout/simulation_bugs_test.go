@@ -64,6 +64,12 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 			}
 		}},
 		{"ignores missing polls", ruleStop, func(o *owner) { o.m.journal.signals.OrcaHasPolled = false }},
+		{"abandons a paused pipeline", rulePause, func(o *owner) { o.m.journal.signals.PipelineIsPaused = false }},
+		{"ignores a cancellation", ruleCancel, func(o *owner) {
+			if o.r.row != nil && o.r.stage.report != nil {
+				o.r.row.stopReason = ""
+			}
+		}},
 		{"ignores a stop request", ruleStop, func(o *owner) {
 			if o.m.state.Reason == abortReason {
 				o.m.state.Stopping = false

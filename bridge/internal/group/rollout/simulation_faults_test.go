@@ -46,6 +46,9 @@ func allFaults() []fault {
 			w.databaseDownUntil, w.losesReplies = w.now+JournalOutageTimeout+w.randomDuration(time.Minute), w.chance(30)
 		}},
 		{"cancel", 10, false, func(_ *world, r *request) { r.orcaDownUntil = episodeStart + episodeTimeout }},
+		{"end of the stage", 20, false, endStage},
+		{"paused pipeline", 8, true, pausePipeline},
+		{"long backoff", 15, true, delayPolls},
 		{"abort", 20, false, func(w *world, r *request) { w.requestStop(r, abortReason) }},
 		{"freeze", 15, false, func(w *world, _ *request) {
 			if w.frozenSince == 0 {

@@ -163,6 +163,7 @@ func (o *owner) checkSuccess(s State) {
 // checkResult runs when the plugin gets a result.
 func (w *world) checkResult(r *request) {
 	s := *r.result
+	w.checkNotAbandoned(r)
 	w.checkChanged(r, s, "result")
 	if s.Outcome == Running || s.CountMembers(Applying, Soaking) > 0 {
 		w.violate(ruleEnds, "%s has the unfinished result %+v", r.id, s)
@@ -179,7 +180,7 @@ func (w *world) checkResult(r *request) {
 		stoppedByFreeze:        s.Reason == freezeReason,
 		stoppedByNewerRollout:  s.Outcome == Stopped && s.Reason == supersededReason,
 		stoppedByDatabase:      strings.HasPrefix(s.Reason, "the database"),
-		abandoned:              strings.HasPrefix(s.Reason, "Orca"),
+		abandoned:              strings.HasPrefix(s.Reason, "Orca has not polled"),
 	} {
 		if reached {
 			w.reached[situation]++

@@ -107,6 +107,7 @@ func (o *owner) save(a Save, done func(Signals, bool)) {
 			if signals.OrcaHasPolled = r.polledAt != 0; signals.OrcaHasPolled {
 				signals.SinceLastOrcaPoll = w.now - r.polledAt
 			}
+			signals.PipelineIsPaused, signals.SincePauseReport = r.stage.pausedAt > r.polledAt, w.now-r.stage.pausedAt
 			signals.StopReason = cmp.Or(r.row.stopReason, signals.StopReason)
 			if signals.StopReason == "" && w.frozenSince != 0 && a.State.CountMembers(Pending, Applying, Soaking) > 0 {
 				signals.StopReason = freezeReason

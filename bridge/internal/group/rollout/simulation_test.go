@@ -35,6 +35,9 @@ const (
 	stoppedByNewerRollout
 	stoppedByDatabase
 	abandoned
+	stageEnded
+	pausedPastTimeout
+	reportCountedAsPoll
 	continuedAfterPause
 	yieldedToNewerRollout
 	blockedByOlderRollout
@@ -70,6 +73,9 @@ var situationNames = [situationCount]string{
 	stoppedByNewerRollout:  "a newer rollout stopped a rollout",
 	stoppedByDatabase:      "a database outage stopped a rollout",
 	abandoned:              "a canceled rollout was abandoned",
+	stageEnded:             "Orca reported the end of a stage",
+	pausedPastTimeout:      "a pipeline stayed paused for longer than the poll timeout",
+	reportCountedAsPoll:    "a report of a running stage replaced a poll",
 	continuedAfterPause:    "a member was changed after a pause",
 	yieldedToNewerRollout:  "an older rollout found a newer one",
 	blockedByOlderRollout:  "a newer rollout waited for an older one",

@@ -87,6 +87,7 @@ type request struct {
 	plannedWave int
 	// polledAt is the last poll that the journal has.
 	polledAt, orcaDownUntil time.Duration
+	stage                   orcaStage
 	wasPaused               bool
 	result                  *State
 }
@@ -206,7 +207,7 @@ func (w *world) poll(r *request) {
 	if r.result != nil {
 		return
 	}
-	if w.now >= r.orcaDownUntil && w.now >= w.databaseDownUntil {
+	if w.now >= r.orcaDownUntil && w.now >= w.databaseDownUntil && r.stage.report == nil {
 		r.polledAt = w.now
 	}
 	if r.orcaDownUntil < episodeStart+episodeTimeout {

@@ -110,7 +110,7 @@ func (s *Supervisor) CleanUpJournal(ctx context.Context) error {
 func (s *Supervisor) EndAbandonedRollout(ctx context.Context, r *journal.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, journal.QueryTimeout)
 	defer cancel()
-	lease := s.Journal.NewLease(r.Row)
+	lease, wasRunning := s.Journal.NewLease(r.Row), r.Row.State == string(rollout.Running)
 	err := lease.TakeOver(ctx, r.Row.Owner, journal.StateInterrupted)
 	if lease.IsLost() {
 		return nil
@@ -126,7 +126,11 @@ func (s *Supervisor) EndAbandonedRollout(ctx context.Context, r *journal.Record)
 				"not healthy; the stage timed out, or the pipeline was canceled or paused", r.Summary.AwaitedObjects[0])))
 	}
 	r.State.Outcome, r.State.Stopping = rollout.Stopped, false
-	r.State.SetReason(rollout.Problemf(reasoncode.Interrupted, journal.InterruptedReason))
+	r.State.SetReason(cmp.Or(journal.StopRequest(r.Row.StopCode, r.Row.StopReason),
+		rollout.Problemf(reasoncode.Interrupted, journal.InterruptedReason)))
+	if wasRunning { // CleanUpJournal has counted an interrupted rollout.
+		s.RecordOutcome(rollout.Stopped)
+	}
 	for i, m := range r.State.Members {
 		if m.Phase == rollout.Applying {
 			r.State.Members[i].Phase, r.State.Members[i].Problem = rollout.Failed, rollout.InterruptedChange()

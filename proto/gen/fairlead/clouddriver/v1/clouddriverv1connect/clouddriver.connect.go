@@ -54,6 +54,12 @@ const (
 	// ClouddriverServiceReportTaskPollsProcedure is the fully-qualified name of the
 	// ClouddriverService's ReportTaskPolls RPC.
 	ClouddriverServiceReportTaskPollsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportTaskPolls"
+	// ClouddriverServiceListOverdueStagesProcedure is the fully-qualified name of the
+	// ClouddriverService's ListOverdueStages RPC.
+	ClouddriverServiceListOverdueStagesProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ListOverdueStages"
+	// ClouddriverServiceReportStageProcedure is the fully-qualified name of the ClouddriverService's
+	// ReportStage RPC.
+	ClouddriverServiceReportStageProcedure = "/fairlead.clouddriver.v1.ClouddriverService/ReportStage"
 	// ClouddriverServiceWatchAccountsProcedure is the fully-qualified name of the ClouddriverService's
 	// WatchAccounts RPC.
 	ClouddriverServiceWatchAccountsProcedure = "/fairlead.clouddriver.v1.ClouddriverService/WatchAccounts"
@@ -91,6 +97,11 @@ type ClouddriverServiceClient interface {
 	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation;
 	// it only stops polling.
 	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
+	// ListOverdueStages returns the stages of the running rollouts whose tasks Orca has not polled recently. The plugin
+	// reads each stage from Orca and calls ReportStage.
+	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
+	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
+	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
 	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest]) (*connect.ServerStreamForClient[v1.WatchAccountsResponse], error)
@@ -146,6 +157,18 @@ func NewClouddriverServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(clouddriverServiceMethods.ByName("ReportTaskPolls")),
 			connect.WithClientOptions(opts...),
 		),
+		listOverdueStages: connect.NewClient[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse](
+			httpClient,
+			baseURL+ClouddriverServiceListOverdueStagesProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ListOverdueStages")),
+			connect.WithClientOptions(opts...),
+		),
+		reportStage: connect.NewClient[v1.ReportStageRequest, v1.ReportStageResponse](
+			httpClient,
+			baseURL+ClouddriverServiceReportStageProcedure,
+			connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
+			connect.WithClientOptions(opts...),
+		),
 		watchAccounts: connect.NewClient[v1.WatchAccountsRequest, v1.WatchAccountsResponse](
 			httpClient,
 			baseURL+ClouddriverServiceWatchAccountsProcedure,
@@ -191,6 +214,8 @@ type clouddriverServiceClient struct {
 	rollout               *connect.Client[v1.RolloutRequest, v1.RolloutResponse]
 	validateManifests     *connect.Client[v1.ValidateManifestsRequest, v1.ValidateManifestsResponse]
 	reportTaskPolls       *connect.Client[v1.ReportTaskPollsRequest, v1.ReportTaskPollsResponse]
+	listOverdueStages     *connect.Client[v1.ListOverdueStagesRequest, v1.ListOverdueStagesResponse]
+	reportStage           *connect.Client[v1.ReportStageRequest, v1.ReportStageResponse]
 	watchAccounts         *connect.Client[v1.WatchAccountsRequest, v1.WatchAccountsResponse]
 	holdNewAccounts       *connect.Client[v1.HoldNewAccountsRequest, v1.HoldNewAccountsResponse]
 	noticeAccount         *connect.Client[v1.NoticeAccountRequest, v1.NoticeAccountResponse]
@@ -217,6 +242,16 @@ func (c *clouddriverServiceClient) ValidateManifests(ctx context.Context, req *c
 // ReportTaskPolls calls fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls.
 func (c *clouddriverServiceClient) ReportTaskPolls(ctx context.Context, req *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error) {
 	return c.reportTaskPolls.CallUnary(ctx, req)
+}
+
+// ListOverdueStages calls fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages.
+func (c *clouddriverServiceClient) ListOverdueStages(ctx context.Context, req *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error) {
+	return c.listOverdueStages.CallUnary(ctx, req)
+}
+
+// ReportStage calls fairlead.clouddriver.v1.ClouddriverService.ReportStage.
+func (c *clouddriverServiceClient) ReportStage(ctx context.Context, req *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
+	return c.reportStage.CallUnary(ctx, req)
 }
 
 // WatchAccounts calls fairlead.clouddriver.v1.ClouddriverService.WatchAccounts.
@@ -267,6 +302,11 @@ type ClouddriverServiceHandler interface {
 	// ReportTaskPolls reports that Orca polled the Clouddriver tasks of rollouts. Orca does not announce a cancellation;
 	// it only stops polling.
 	ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error)
+	// ListOverdueStages returns the stages of the running rollouts whose tasks Orca has not polled recently. The plugin
+	// reads each stage from Orca and calls ReportStage.
+	ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error)
+	// ReportStage reports the status of a rollout's stage. The bridge continues, pauses or stops the rollout.
+	ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error)
 	// WatchAccounts streams the full account list, immediately and after every change. It sends a message at least every
 	// 10 s, so that the plugin can detect a dead stream.
 	WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error
@@ -318,6 +358,18 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 		connect.WithSchema(clouddriverServiceMethods.ByName("ReportTaskPolls")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clouddriverServiceListOverdueStagesHandler := connect.NewUnaryHandler(
+		ClouddriverServiceListOverdueStagesProcedure,
+		svc.ListOverdueStages,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ListOverdueStages")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clouddriverServiceReportStageHandler := connect.NewUnaryHandler(
+		ClouddriverServiceReportStageProcedure,
+		svc.ReportStage,
+		connect.WithSchema(clouddriverServiceMethods.ByName("ReportStage")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clouddriverServiceWatchAccountsHandler := connect.NewServerStreamHandler(
 		ClouddriverServiceWatchAccountsProcedure,
 		svc.WatchAccounts,
@@ -364,6 +416,10 @@ func NewClouddriverServiceHandler(svc ClouddriverServiceHandler, opts ...connect
 			clouddriverServiceValidateManifestsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceReportTaskPollsProcedure:
 			clouddriverServiceReportTaskPollsHandler.ServeHTTP(w, r)
+		case ClouddriverServiceListOverdueStagesProcedure:
+			clouddriverServiceListOverdueStagesHandler.ServeHTTP(w, r)
+		case ClouddriverServiceReportStageProcedure:
+			clouddriverServiceReportStageHandler.ServeHTTP(w, r)
 		case ClouddriverServiceWatchAccountsProcedure:
 			clouddriverServiceWatchAccountsHandler.ServeHTTP(w, r)
 		case ClouddriverServiceHoldNewAccountsProcedure:
@@ -399,6 +455,14 @@ func (UnimplementedClouddriverServiceHandler) ValidateManifests(context.Context,
 
 func (UnimplementedClouddriverServiceHandler) ReportTaskPolls(context.Context, *connect.Request[v1.ReportTaskPollsRequest]) (*connect.Response[v1.ReportTaskPollsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportTaskPolls is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ListOverdueStages(context.Context, *connect.Request[v1.ListOverdueStagesRequest]) (*connect.Response[v1.ListOverdueStagesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ListOverdueStages is not implemented"))
+}
+
+func (UnimplementedClouddriverServiceHandler) ReportStage(context.Context, *connect.Request[v1.ReportStageRequest]) (*connect.Response[v1.ReportStageResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("fairlead.clouddriver.v1.ClouddriverService.ReportStage is not implemented"))
 }
 
 func (UnimplementedClouddriverServiceHandler) WatchAccounts(context.Context, *connect.Request[v1.WatchAccountsRequest], *connect.ServerStream[v1.WatchAccountsResponse]) error {

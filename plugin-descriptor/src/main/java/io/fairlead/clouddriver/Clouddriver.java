@@ -42,7 +42,7 @@ import org.springframework.util.ReflectionUtils;
  *          cats         Provider, ProviderRegistry, ProviderCache, Agent, CachingAgent, AgentDataType, AgentExecution,
  *                       CacheResult
  *          Spring       bean factory, BeanPostProcessor, SmartInitializingSingleton, Environment, ProxyFactory
- *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners
+ *          others       Jackson's ObjectMapper, slf4j with its MDC, jOOQ's DSLContext and execute listeners, OkHttp
  * by name  clouddriver  KubernetesAccountProperties (getAccounts; 1.26: KubernetesConfigurationProperties), its
  *                       ManagedAccount (created by Jackson; getPermissions, getRequiredGroupMembership),
  *                       KubernetesNamedAccountCredentials (created with
@@ -63,7 +63,7 @@ import org.springframework.util.ReflectionUtils;
  *                       isLegacyFallback, getRoles), Role.View (getName)
  *          Kubernetes   V1Job (getStatus, setStatus), V1JobStatus (setSucceeded, addConditionsItem), V1JobCondition
  *                       (setType, setStatus)
- *          kork         ConfigFileService (getLocalPath)
+ *          kork         ConfigFileService (getLocalPath), OkHttpClientProvider (getClient), DefaultServiceEndpoint
  *          Spring       WebServerInitializedEvent, and through it the header limit of Tomcat's connector;
  *                       HealthIndicator and Health
  * </pre>
@@ -79,6 +79,8 @@ final class Clouddriver {
   private static final String REPOSITORY = SECURITY + "AccountDefinitionRepository";
   private static final String REPOSITORY_SOURCE = SECURITY + "AccountDefinitionSource";
   private static final String CONFIG_FILE_SERVICE = "com.netflix.spinnaker.kork.configserver.ConfigFileService";
+  private static final String HTTP_CLIENT_PROVIDER = "com.netflix.spinnaker.config.okhttp3.OkHttpClientProvider";
+  private static final String SERVICE_ENDPOINT = "com.netflix.spinnaker.config.DefaultServiceEndpoint";
   static final String UNKNOWN_AGENT_CLEANUP = "com.netflix.spinnaker.cats.sql.cache.SqlUnknownAgentCleanupAgent";
   static final String CACHING_AGENT_DISPATCHER = KUBERNETES + "caching.agent.KubernetesCachingAgentDispatcher";
   static final String BUILD_CACHING_AGENTS = "buildAllCachingAgents";
@@ -247,6 +249,20 @@ final class Clouddriver {
       throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException("this Clouddriver has no " + CONFIG_FILE_SERVICE, e);
+    }
+  }
+
+  /** Returns the OkHttpClient with which Clouddriver would call another Spinnaker service. */
+  Object httpClient(String service, String address) {
+    try {
+      ClassLoader loader = managedAccount.getClassLoader();
+      Object endpoint = Class.forName(SERVICE_ENDPOINT, true, loader).getConstructor(String.class, String.class)
+          .newInstance(service, address);
+      return call(beans.getBean(Class.forName(HTTP_CLIENT_PROVIDER, false, loader)), "getClient", endpoint);
+    } catch (InvocationTargetException e) {
+      throw new IllegalStateException(e.getCause().getMessage(), e.getCause());
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException("this Clouddriver has no " + HTTP_CLIENT_PROVIDER, e);
     }
   }
 

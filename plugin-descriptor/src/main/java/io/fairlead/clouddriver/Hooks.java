@@ -2,6 +2,7 @@ package io.fairlead.clouddriver;
 
 import com.netflix.spinnaker.clouddriver.jobs.JobExecutor;
 import com.netflix.spinnaker.credentials.definition.AbstractCredentialsLoader;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
@@ -64,6 +65,8 @@ final class Hooks implements BeanPostProcessor {
             clouddriver::otherAccounts,
             new CredentialResolver(clouddriver::localPath, SERVICE_ACCOUNT_DIR, System::getenv)));
     registerBean("fairleadAnchors", CleanupGuard.class, () -> new CleanupGuard(bridge));
+    registerBean("fairleadStageReporter", StageReporter.class,
+        () -> new StageReporter(bridge, this::createOrcaClient, selfCheck::setOrcaError, StageReporter.LIST_INTERVAL));
     HealthIndicators.register(beans, () -> HealthReport.of(accounts(), selfCheck));
 
     missingControllers.addAll(
@@ -80,6 +83,11 @@ final class Hooks implements BeanPostProcessor {
 
   private AccountWatcher accounts() {
     return beans.getBean(AccountWatcher.class);
+  }
+
+  private OrcaClient createOrcaClient() throws IOException {
+    return new OrcaClient(beans.getBean(Environment.class).getProperty(OrcaClient.ADDRESS_SETTING, ""),
+        address -> clouddriver.httpClient("orca", address));
   }
 
   private AccountReloader createReloader() {

@@ -39,6 +39,8 @@ final class SelfCheck {
   private volatile String cache = "";
   /** This is null until Clouddriver has created an SQL context. */
   private volatile Boolean mysqlOnlySyntax;
+  /** This is null until the plugin has tried to reach Orca. */
+  private volatile String orcaError;
 
   /** Reports whether a command belongs to the check, and records that it has reached the executor. */
   static boolean intercept(List<String> command) {
@@ -97,6 +99,11 @@ final class SelfCheck {
     mysqlOnlySyntax = isMysqlOnly || Boolean.TRUE.equals(mysqlOnlySyntax);
   }
 
+  /** Records why the plugin cannot query Orca, or an empty string if it can. */
+  void setOrcaError(String orcaError) {
+    this.orcaError = orcaError;
+  }
+
   boolean usesSqlCache() {
     return cache.equals(Preconditions.SQL_CACHE);
   }
@@ -117,6 +124,9 @@ final class SelfCheck {
             "cache", cache, "fiatEnabled", fiatEnabled));
     if (mysqlOnlySyntax != null) {
       result.put("mysqlOnlySyntax", mysqlOnlySyntax);
+    }
+    if (orcaError != null) {
+      result.put("orcaError", orcaError);
     }
     return Map.of("selfCheck", result);
   }

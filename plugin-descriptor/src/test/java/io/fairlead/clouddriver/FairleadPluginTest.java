@@ -33,9 +33,10 @@ class FairleadPluginTest {
   /** Matches the classes without which no plugin can be loaded. */
   static final Pattern FRAMEWORK = Pattern.compile(
       "org\\.(pf4j|slf4j)\\..*|.*\\.PrivilegedSpringPlugin|org\\.springframework\\.beans\\.factory\\..*");
-  /** Matches the classes that only the hooks for Jobs, polls and the order of tasks use. */
+  /** Matches the classes that only the hooks for Jobs, polls and the order of tasks, and the Orca client use. */
   static final Pattern OPTIONAL = Pattern.compile(
-      "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*");
+      "com\\.netflix\\.spinnaker\\.clouddriver\\.model\\.Job.*|org\\.(aopalliance|jooq|springframework\\.aop)\\..*"
+          + "|okhttp3\\..*|com\\.fasterxml\\.jackson\\..*\\.(JsonProperty|JsonProcessingException)");
 
   /** Starts the plugin in a Clouddriver that lacks the hidden classes, and returns Clouddriver's beans. */
   static DefaultListableBeanFactory start(Predicate<String> isHidden, Map<String, Object> settings) throws Exception {

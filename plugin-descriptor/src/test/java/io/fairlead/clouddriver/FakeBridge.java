@@ -45,6 +45,9 @@ final class FakeBridge implements AutoCloseable {
   volatile String validationResponse = "{}";
   /** The task IDs that ReportTaskPolls received. */
   final BlockingQueue<String> polls = new LinkedBlockingQueue<>();
+  /** The response to ListOverdueStages, and the ReportStage requests. */
+  volatile String overdueStages = "{}";
+  final BlockingQueue<JsonNode> stageReports = new LinkedBlockingQueue<>();
   /** The list that HoldNewAccounts sends before it waits for the plugin to disconnect. */
   volatile String heldList = list(false);
   volatile CountDownLatch holdReleased = new CountDownLatch(1);
@@ -110,6 +113,11 @@ final class FakeBridge implements AutoCloseable {
     });
     server.createContext(service + "ReportTaskPolls", e -> unary(e, request -> {
       request.path("tasks").forEach(task -> polls.add(task.asText()));
+      return "{}";
+    }));
+    server.createContext(service + "ListOverdueStages", e -> unary(e, request -> overdueStages));
+    server.createContext(service + "ReportStage", e -> unary(e, request -> {
+      stageReports.add(request);
       return "{}";
     }));
     server.createContext(service + "ReportBuiltInAccounts", e -> unary(e, request -> {

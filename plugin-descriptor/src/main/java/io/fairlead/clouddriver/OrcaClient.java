@@ -1,0 +1,149 @@
+package io.fairlead.clouddriver;
+
+import com.fasterxml.jackson.annotation.JsonProperty;
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.MissingNode;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import okhttp3.HttpUrl;
+import okhttp3.OkHttpClient;
+import okhttp3.Request;
+import okhttp3.Response;
+
+/**
+ * Reads the status of stages from Orca. Executions are large and can contain Secrets, so the client skips all other
+ * fields while it parses, and its errors never quote a response.
+ */
+final class OrcaClient {
+  static final String ADDRESS_SETTING = "services.orca.baseUrl";
+  private static final Duration CALL_TIMEOUT = Duration.ofSeconds(20);
+  private static final int MAX_TEXT_LENGTH = 255;
+  private static final ObjectMapper JSON =
+      new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
+
+  private final HttpUrl address;
+  private final OkHttpClient http;
+
+  /** {@code clients} returns the OkHttpClient that has Clouddriver's TLS settings for an address. */
+  OrcaClient(String setting, Function<String, Object> clients) throws IOException {
+    HttpUrl parsed = HttpUrl.parse(setting);
+    if (parsed == null) {
+      throw new IOException(ADDRESS_SETTING + " is " + (setting.isBlank() ? "not set" : "not an HTTP or HTTPS URL")
+          + " in Clouddriver's configuration; use a URL such as http://spin-orca:8083");
+    }
+    address = parsed.newBuilder().username("").password("").build();
+    OkHttpClient.Builder builder = ((OkHttpClient) clients.apply(address.toString())).newBuilder();
+    // Clouddriver's interceptors can log response bodies, and add their own user header.
+    builder.interceptors().clear();
+    builder.networkInterceptors().clear();
+    http = builder.followRedirects(false).callTimeout(CALL_TIMEOUT).build();
+  }
+
+  /** Checks that Orca responds. Without a filter, Orca lists no pipelines and reads nothing from its database. */
+  void probe() throws IOException {
+    if (get(Execution[].class, "", "pipelines") == null) {
+      throw failure("HTTP 404");
+    }
+  }
+
+  /** Returns the protocol's {@code ReportStageRequest} for a stage of a {@code ListOverdueStagesResponse}. */
+  Map<String, Object> readStage(JsonNode query) throws IOException {
+    long start = System.nanoTime();
+    Execution execution = readExecution(query.path("executionId").asText(), query.path("user").asText());
+    Map<String, Object> report = new HashMap<>(Map.of("rolloutId", query.path("rolloutId").asText(),
+        "executionStatus", truncate(execution.status), "canceled", execution.canceled,
+        "canceledBy", truncate(execution.canceledBy)));
+    for (Stage stage : execution.stages) {
+      if (query.path("stageId").asText().equals(stage.id)) {
+        report.put("stageStatus", truncate(stage.status));
+        report.put("timedOut", "TimeoutException".equals(stage.context.exception.path("exceptionType").asText()));
+        report.put("clouddriverTask", truncate(stage.context.lastTask.path("id").asText("")));
+        stage.tasks.stream().filter(task -> query.path("submitTaskId").asText().equals(task.id))
+            .forEach(task -> report.put("submitTaskStatus", truncate(task.status)));
+      }
+    }
+    report.put("ageMs", TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start));
+    return report;
+  }
+
+  private Execution readExecution(String id, String user) throws IOException {
+    Execution execution = get(Execution.class, user, "pipelines", id);
+    if (execution == null) {
+      AdHocTask task = get(AdHocTask.class, user, "tasks", id);
+      if (task == null) {
+        throw failure("the execution does not exist (HTTP 404)");
+      }
+      execution = task.execution;
+    }
+    if (execution == null || !id.equals(execution.id) || execution.status == null || execution.stages == null) {
+      throw failure("the response is not the requested execution");
+    }
+    return execution;
+  }
+
+  /** Returns null if Orca responds with 404. */
+  private <T> T get(Class<T> type, String user, String... path) throws IOException {
+    HttpUrl.Builder url = address.newBuilder();
+    List.of(path).forEach(url::addPathSegment);
+    Request request = new Request.Builder().url(url.build()).header("Accept", "application/json")
+        .header(RequestContext.USER, user.isEmpty() ? "anonymous" : user).build();
+    String problem;
+    try (Response response = http.newCall(request).execute()) {
+      if (response.code() == 404) {
+        return null;
+      }
+      if (response.code() == 200) {
+        return JSON.readValue(response.body().byteStream(), type);
+      }
+      problem = "HTTP " + response.code();
+    } catch (JsonProcessingException e) { // The message quotes the response.
+      problem = "the response is incomplete or not from Orca";
+    } catch (IOException e) {
+      problem = truncate(e.toString());
+    }
+    throw failure(problem);
+  }
+
+  private IOException failure(String problem) {
+    return new IOException(address + ": " + problem);
+  }
+
+  private static String truncate(String text) {
+    return text == null ? "" : text.substring(0, Math.min(text.length(), MAX_TEXT_LENGTH));
+  }
+
+  static final class AdHocTask {
+    public Execution execution;
+  }
+
+  static final class Execution {
+    public String id, status, canceledBy;
+    public boolean canceled;
+    public List<Stage> stages;
+  }
+
+  static final class Stage {
+    public String id, status;
+    public List<StageTask> tasks = List.of();
+    public StageContext context = new StageContext();
+  }
+
+  static final class StageTask {
+    public String id, status;
+  }
+
+  /** A pipeline can put any value into the context of a stage, so these fields accept any JSON. */
+  static final class StageContext {
+    public JsonNode exception = MissingNode.getInstance();
+    @JsonProperty("kato.last.task.id")
+    public JsonNode lastTask = MissingNode.getInstance();
+  }
+}
