@@ -142,21 +142,22 @@ linters:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/supervise$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/check$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/capture$, desc: "imports point down"}
+            - {pkg: github.com/fairlead/fairlead/bridge/internal/group/verify$, desc: "imports point down"}
         group-desired:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/desired$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/rolloutstatus$, desc: "imports point down"}
         group-planset:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/planset$, desc: "imports point down"}
         group-journal:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus,planset}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/journal$, desc: "imports point down"}
         group-registry:
-          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,desired,rolloutstatus,planset,journal}/*.go"]
+          files: ["**/bridge/internal/group/*/*.go", "!**/group/{syncer,deploy,restore,query,compare,supervise,check,capture,verify,desired,rolloutstatus,planset,journal}/*.go"]
           deny:
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/registry$, desc: "imports point down"}
             - {pkg: github.com/fairlead/fairlead/bridge/internal/group/member$, desc: "imports point down"}

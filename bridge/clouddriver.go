@@ -19,6 +19,7 @@ func (b *Bridge) newPluginServer() (*plugin.Server, error) {
 		CacheProber:   b.cacheProber,
 		Runner:        b.groupRunner(),
 		Groups:        b.groups,
+		IsGroup:       b.groups.Directory.IsGroup,
 		HealthChecker: b.groups.Reader,
 		Scanner:       b.accountScanner,
 		BuiltIn:       b.accountRegistry.BuiltIn(),
@@ -41,5 +42,5 @@ func (b *Bridge) pluginRemoteAuth() *plugin.RemoteAuth {
 // groupRunner returns a runner for operations whose target is either a group or a single account.
 func (b *Bridge) groupRunner() call.Runner {
 	return annotations.Guard{Next: operations.FreezeGuard{GroupRunner: b.groups, Router: b.countingRunner,
-		Freezes: b.freezes}}
+		Freezes: b.freezes}, IsGroup: b.groups.Directory.IsGroup}
 }

@@ -72,6 +72,14 @@ func (n *Node) Expose(t testing.TB, address string) *net.TCPAddr {
 	return listener.Addr().(*net.TCPAddr)
 }
 
+// Prometheus returns the path of a Prometheus server that a pod on a Node can mount and run.
+func Prometheus(t testing.TB) string {
+	t.Helper()
+	path, err := openCache(t).Prometheus(t.Context())
+	SkipIfMissing(t, "a Prometheus", err)
+	return path
+}
+
 // newNode returns the node that an environment has to start, or nil.
 func newNode(options Options) (*Node, error) {
 	if options.Cluster != NodeCluster || options.Kubeconfig != "" || options.WithoutCluster {

@@ -41,6 +41,15 @@ const (
 	NoDryRunResult     Code = "NoDryRunResult"
 )
 
+// These codes describe the verification of a member.
+const (
+	Verifying           Code = "Verifying"
+	Verified            Code = "Verified"
+	NotVerified         Code = "NotVerified"
+	VerificationFailed  Code = "VerificationFailed"
+	VerificationTimeout Code = "VerificationTimeout"
+)
+
 // These codes describe a resource that is not healthy.
 const (
 	NotReady           Code = "NotReady"

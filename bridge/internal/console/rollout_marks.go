@@ -68,6 +68,10 @@ func rolloutMark(r *adminv1.Rollout) stateMark {
 func memberMark(r *adminv1.Rollout, m *adminv1.Rollout_Member) stateMark {
 	mark := stateMark{shapeWarning, stateLabel(m.GetState())}
 	switch phase := rollout.Phase(m.GetState()); {
+	case m.GetReasonCode() == string(reasoncode.Verified):
+		return stateMark{shapeHealthy, "Verified"}
+	case m.GetReasonCode() == string(reasoncode.NotVerified):
+		mark.Label = "Not verified"
 	case phase == rollout.Healthy:
 		mark.Shape = shapeHealthy
 	case phase == rollout.Applied:
@@ -88,7 +92,7 @@ func memberMark(r *adminv1.Rollout, m *adminv1.Rollout_Member) stateMark {
 		mark.Label = "Degraded"
 	case phase == rollout.Soaking:
 		mark.Shape = shapeSoaking
-	case phase == rollout.Applying || phase == rollout.Progressing:
+	case phase == rollout.Applying || phase == rollout.Progressing || phase == rollout.Verifying:
 		mark.Shape = shapeActive
 	}
 	return mark

@@ -116,7 +116,8 @@ func describeConcurrency(limit uint32, memberCount int) []string {
 
 // isAwaited reports whether a running rollout is waiting for a member that it has started to change.
 func isAwaited(r *adminv1.Rollout, m *adminv1.Rollout_Member) bool {
-	return isInProgress(r) && slices.Contains([]rollout.Phase{rollout.Applying, rollout.Progressing, rollout.Soaking},
+	return isInProgress(r) && slices.Contains(
+		[]rollout.Phase{rollout.Applying, rollout.Progressing, rollout.Soaking, rollout.Verifying},
 		rollout.Phase(m.GetState()))
 }
 

@@ -39,3 +39,15 @@ func TestRolloutPage_WarnsAboutDegradedMemberAndNamesUser(t *testing.T) {
 	}
 	r.expectGet("/console/", http.StatusOK, "No data yet", "!No cache updates in the last hour")
 }
+
+func TestRolloutPage_ShowsVerification(t *testing.T) {
+	f := newShopsFixture(t)
+	f.addShopsRollout("live", "web", "running", 0)
+	f.db.Exec(t, `UPDATE fairlead_group_change SET seen = seen + 3600000, plan = ?`,
+		`{"rollout":{"started":1,"outcome":"running","members":[
+ {"name":"prod-01","wave":1,"phase":"verifying","reasonCode":"Verifying","reason":"job smoke is running"},
+ {"name":"prod-02","wave":1,"phase":"healthy","reasonCode":"Verified","reason":"verification passed"},
+ {"name":"prod-03","wave":1,"phase":"progressing","reasonCode":"NotVerified","reason":"not verified"}]}}`)
+	f.logIn(f.adminToken()).expectGet("/console/rollouts/live", http.StatusOK, "prod-01: Verifying",
+		"job smoke is running", "prod-02: Verified", "prod-03: Not verified")
+}

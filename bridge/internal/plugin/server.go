@@ -62,6 +62,8 @@ type Options struct {
 	Runner        call.Runner
 	Groups        GroupRunner
 	HealthChecker HealthChecker
+	// IsGroup reports whether an account is a group.
+	IsGroup func(account string) bool
 	// Polling is nil unless the bridge runs in polling mode.
 	Polling *Polling
 	// CacheProber, if set, exchanges its probes and their results in the status calls.

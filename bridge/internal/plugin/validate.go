@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"errors"
 
 	"connectrpc.com/connect"
 
@@ -10,8 +11,8 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// ValidateManifests returns the problems in the fairlead.io annotations of an operation's manifests. The result is the
-// same for all accounts, so the call also succeeds while the bridge is loading accounts.
+// ValidateManifests returns the problems in the fairlead.io annotations of an operation's manifests. Unless they have a
+// verification Job, the result is the same for all accounts, and the call succeeds while the bridge loads accounts.
 func (s *Server) ValidateManifests(_ context.Context, request *connect.Request[clouddriverv1.ValidateManifestsRequest],
 ) (*connect.Response[clouddriverv1.ValidateManifestsResponse], error) {
 	var manifests []plan.Object
@@ -19,5 +20,16 @@ func (s *Server) ValidateManifests(_ context.Context, request *connect.Request[c
 		manifests = append(manifests, manifest.AsMap())
 	}
 	problems := annotations.ValidateManifests(manifests)
-	return connect.NewResponse(&clouddriverv1.ValidateManifestsResponse{Problems: problems}), nil
+	if more := annotations.SingleAccountProblems(manifests); len(more) > 0 {
+		// Groups are loaded before accounts, so a missing group is certain only once the accounts are complete.
+		switch _, isComplete := s.opts.Accounts.List(); {
+		case s.opts.IsGroup(request.Msg.GetAccount()):
+		case !isComplete:
+			return nil, connect.NewError(connect.CodeUnavailable, errors.New("the bridge has not loaded all groups yet"))
+		default:
+			problems = append(problems, more...)
+		}
+	}
+	return connect.NewResponse(
+		&clouddriverv1.ValidateManifestsResponse{Problems: problems, SupportsVerification: true}), nil
 }

@@ -17,6 +17,8 @@ const (
 	FailAfterAnnotation = annotationPrefix + "fail-after"
 	// WaitAnnotation overrides whether stages and rollouts wait for one custom resource.
 	WaitAnnotation = annotationPrefix + "wait"
+	// VerifyAnnotation marks a Job that tests a rollout in each member of a group.
+	VerifyAnnotation = annotationPrefix + "verify"
 
 	annotationPrefix = "fairlead.io/"
 	// maxQuotedLength limits an annotation's name or value in a message, in characters.
@@ -25,8 +27,8 @@ const (
 	maxTypos = 2
 )
 
-// ValidateAnnotations returns one problem for each invalid fairlead.io/fail-after or fairlead.io/wait annotation, and
-// for each misspelling of these names. These annotations are also a problem in a pod template, where they have no
+// ValidateAnnotations returns one problem for each invalid use of the annotations that this file defines, and
+// for each misspelling of their names. These annotations are also a problem in a pod template, where they have no
 // effect. A problem names the resource, the annotation, its value and the fix.
 func ValidateAnnotations(object map[string]any) []string {
 	problems := annotationProblems(object)
@@ -59,6 +61,15 @@ func AnnotationWarnings(object map[string]any) []string {
 	return withResourceName(object, warnings)
 }
 
+// SingleAccountProblems returns a problem if the object has an annotation that works only in a group.
+func SingleAccountProblems(object map[string]any) []string {
+	if _, found := annotations(object)[VerifyAnnotation]; !found {
+		return nil
+	}
+	return withResourceName(object, []string{"annotation " + VerifyAnnotation + " works only in a group, and this " +
+		"account is not one; deploy to a group, which can have one member, or remove the annotation"})
+}
+
 // withResourceName adds the object's kind, name and namespace to the start of each problem.
 func withResourceName(object map[string]any, problems []string) []string {
 	if len(problems) == 0 {
@@ -87,6 +98,17 @@ func annotationProblems(object map[string]any) []string {
 			_, err = parseFailAfter(all[name])
 		case WaitAnnotation:
 			_, err = parseWaitAnnotation(all[name])
+		case VerifyAnnotation:
+			switch t := typeOf(object); {
+			case all[name] != "true":
+				err = errors.New(`use "true", with the quotes, or remove the annotation`)
+			case t.apiVersion == "":
+				problems = append(problems, "annotation "+name+" cannot be set by a patch or without an apiVersion; "+
+					"set it in the manifest of a batch/v1 Job")
+			case t.apiVersion != "batch/v1" || t.kind != "Job":
+				problems = append(problems, "annotation "+name+" applies only to a batch/v1 Job; "+
+					"move it to the Job that tests this resource")
+			}
 		default:
 			if intended := intendedAnnotation(name); intended != "" {
 				problems = append(problems,
@@ -107,11 +129,12 @@ func annotationProblems(object map[string]any) []string {
 // (ManifestValidation.java), so a stage never gets past that validation and then fails at a later manifest.
 func intendedAnnotation(name string) string {
 	if len(name) > maxQuotedLength || !strings.HasPrefix(name, annotationPrefix) &&
-		!strings.HasSuffix(name, "/fail-after") && !strings.HasSuffix(name, "/wait") {
+		!strings.HasSuffix(name, "/fail-after") && !strings.HasSuffix(name, "/wait") &&
+		!strings.HasSuffix(name, "/verify") {
 		return ""
 	}
 	name = strings.ToLower(name)
-	for _, known := range []string{FailAfterAnnotation, WaitAnnotation} {
+	for _, known := range []string{FailAfterAnnotation, WaitAnnotation, VerifyAnnotation} {
 		if spelling.EditDistance(name, known) <= maxTypos {
 			return known
 		}

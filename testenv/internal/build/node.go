@@ -96,3 +96,14 @@ func (c *Cache) unpackDebian(ctx context.Context, dir string, packages []string)
 	}
 	return err
 }
+
+// Prometheus returns the path of a statically linked Prometheus server.
+func (c *Cache) Prometheus(ctx context.Context) (string, error) {
+	dir, err := c.findPrebuilt(ctx, prebuiltPackage{
+		name: "prometheus", version: "2.34.0", versionLimit: "2.35.0", programs: []string{"prometheus"},
+	})
+	if err == nil && dir == "" {
+		err = &MissingError{Part: "node", Text: "Prometheus 2.34 is not on PATH, and micromamba is unavailable"}
+	}
+	return filepath.Join(dir, "prometheus"), err
+}

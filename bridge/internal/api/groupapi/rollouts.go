@@ -140,7 +140,7 @@ func (g *GroupsHandler) lastRollout(ctx context.Context, name string) (last *adm
 			switch m.Phase {
 			case rollout.Failed:
 				last.Accounts[m.Name] = m.Reason
-			case rollout.Progressing, rollout.Soaking, rollout.Healthy, rollout.Applied:
+			case rollout.Progressing, rollout.Soaking, rollout.Verifying, rollout.Healthy, rollout.Applied:
 				last.Accounts[m.Name] = ""
 			}
 		}

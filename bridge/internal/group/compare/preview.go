@@ -52,7 +52,11 @@ func (cr *Comparer) preview(ctx context.Context, spec *groupspec.Spec, members [
 	op := &linkv1.Operation{
 		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifests, Namespace: namespace}},
 	}
-	if err := validatePreview(op); err != nil {
+	err := validatePreview(op)
+	if err == nil && spec.Name == "" {
+		err = annotations.RejectVerification(op)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidManifests, err)
 	}
 	run, done, err := cr.startComparison(ctx, spec.Name, members)

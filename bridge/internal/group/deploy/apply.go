@@ -92,7 +92,7 @@ func (ap applier) applyToMember(ctx context.Context, a rollout.Apply, mayChange 
 	if ap.outputs == nil {
 		ap.outputs = results
 	}
-	return rollout.Result{Code: rollout.Success}
+	return rollout.Result{Code: rollout.Success, NothingChanged: len(p.Steps) == 0 && !p.IsEmpty()}
 }
 
 // checkForConcurrentChanges reads a member's objects again just before they are changed, and returns a conflict if

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,6 +26,7 @@ type coordinator struct {
 	client    member.Client
 	preflight *preflight
 	saver     *saver
+	verifier  *verifier
 	// saveFailed is true if the last write to the journal failed. Only the goroutine of runStateMachine uses it.
 	saveFailed bool
 }
@@ -46,7 +48,7 @@ func (d *Deployer) newCoordinator(ctx context.Context, r rolloutRequest) *coordi
 	}
 	return &coordinator{execution: e, deployer: d, client: client, saver: &saver{execution: e, load: &d.load},
 		preflight: &preflight{execution: e, client: client, agentDeadline: d.Pool.AgentDeadline(r.Spec),
-			revisions: newRevisionFinder(e)}}
+			revisions: newRevisionFinder(e)}, verifier: newVerifier(e)}
 }
 
 // run resumes an existing rollout, or starts a new one if existing is nil.
@@ -124,6 +126,7 @@ func (c *coordinator) prepareMachine(ctx context.Context) (m *rollout.Machine, n
 // runToEnd runs the state machine, and then the automatic rollback if the rollout has stopped.
 func (c *coordinator) runToEnd(ctx context.Context, m *rollout.Machine) (executionResult, error) {
 	res, err := c.runStateMachine(ctx, m)
+	defer c.verifier.awaitCleanup()()
 	if err != nil {
 		return res, err
 	}
@@ -151,7 +154,7 @@ func (c *coordinator) selectMembers(ctx context.Context,
 	active, idle := 0, 0
 	for _, name := range candidates {
 		p := c.Plans[name]
-		if !p.PlanningFailed() && len(p.Steps) == 0 {
+		if !p.PlanningFailed() && p.IsEmpty() {
 			idle++
 			continue
 		}
@@ -208,7 +211,9 @@ func (c *coordinator) resume(ctx context.Context, r *journal.Record) (executionR
 	if err != nil {
 		return executionResult{}, err
 	}
+	c.verifier.resume(ctx, r.State)
 	if !r.IsUnfinished() {
+		defer c.verifier.awaitCleanup()()
 		c.detail.AutoRollback = r.Detail.AutoRollback
 		return c.rollBackIfStopped(ctx, executionResult{state: r.State, errorMessage: r.Summary.Error,
 			warnings: r.Summary.Warnings, outputs: outputs})
@@ -245,6 +250,10 @@ func (c *coordinator) machineConfig() rollout.Config {
 	}
 	if c.skipLastWaveHealthCheck && !cfg.AutoRollback { // A failure that only Orca sees would not be rolled back.
 		cfg.LastWaveHealthTimeout = 0
+	}
+	if cfg.Verifies = c.HasVerification(); cfg.Verifies {
+		cfg.HealthTimeout = cmp.Or(cfg.HealthTimeout, verificationHealthTimeout)
+		cfg.LastWaveHealthTimeout = max(cfg.LastWaveHealthTimeout, cfg.HealthTimeout)
 	}
 	return cfg
 }

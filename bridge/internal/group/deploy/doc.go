@@ -2,8 +2,8 @@
 //
 // A Deployer builds a request from a Clouddriver operation, a single command or a sync. A coordinator selects the
 // members or resumes a stored rollout, and an actionDriver passes each action of the machine to one type: preflight,
-// saver, applier or check.Checker. To follow a Deploy stage, read request_operation.go, coordinator.go and drive.go,
-// and then preflight.go, save.go, apply.go and finish.go.
+// saver, applier, check.Checker or verifier. To follow a Deploy stage, read request_operation.go, coordinator.go and
+// drive.go, and then preflight.go, save.go, apply.go and finish.go.
 //
 // In addition to the invariants of package rollout, these hold:
 //   - Except in an undo, a wave with a selector is left out only if its members have nothing to change or no wave

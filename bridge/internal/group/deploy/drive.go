@@ -47,6 +47,7 @@ type actionDriver struct {
 	lastProgressCode    reasoncode.Code
 	lastProgressWave    int
 	lastSoakWave        int
+	lastVerifyWave      int
 	lastProgressCheckAt time.Time
 }
 
@@ -139,6 +140,8 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 			d.setMemberDetail(a.Member, checker.Detail)
 			d.sendEvent(func() { m.RecordSoakResult(time.Now(), a.Member, r) })
 		})
+	case rollout.Verify:
+		d.verifier.start(d, a)
 	case rollout.Save:
 		if a.State.Stopping {
 			d.cancelApplyWaits()
@@ -153,6 +156,9 @@ func (d *actionDriver) startAction(ctx context.Context, action rollout.Action) {
 					m.RecordSaveFailure(time.Now(), err.Error())
 				} else {
 					m.RecordSaveSuccess(signals)
+				}
+				if err == nil && a.StateChanged {
+					d.verifier.cleanUp(ctx, a.State)
 				}
 			})
 		})
@@ -239,10 +245,11 @@ func (d *actionDriver) reportProgress() {
 		d.progress.LastLine, d.lastProgressCode = "", ""
 		d.onProgress("group " + d.Spec.Name + ": resumed: Orca is polling the task again")
 	}
-	// Report the start of a wave and the start of its soak immediately.
+	// Report the start of a wave, of its soak and of its verification immediately.
 	wave, soaking := d.machine.CurrentWave()
+	startsVerifying := wave != d.lastVerifyWave && d.machine.IsVerifying()
 	// Otherwise, build the line at most once per tick. That copies the state of every member.
-	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) &&
+	if wave == d.lastProgressWave && (!soaking || wave == d.lastSoakWave) && !startsVerifying &&
 		(!d.progress.IsDue() || time.Since(d.lastProgressCheckAt) < rollout.TickInterval) {
 		return
 	}
@@ -255,6 +262,9 @@ func (d *actionDriver) reportProgress() {
 		soak := state // A soak continues during a pause, and may end before the pause does.
 		soak.Reason = ""
 		d.onProgress("group " + d.Spec.Name + ": " + soak.Progress())
+	}
+	if startsVerifying {
+		d.lastVerifyWave = wave
 	}
 	if soaking {
 		d.lastSoakWave = wave

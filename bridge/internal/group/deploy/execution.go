@@ -62,7 +62,7 @@ func (e *execution) stepFailure(account string, step plan.Step, problem rollout.
 	e.mu.Lock()
 	e.failedObjectByMember[account] = step.Ref.Key()
 	e.mu.Unlock()
-	if len(e.Plans[account].Steps) > 1 {
+	if len(e.Plans[account].AllSteps()) > 1 {
 		problem.Reason = step.Ref.String() + ": " + problem.Reason
 		if problem.Detail != "" {
 			problem.Detail = step.Ref.String() + ": " + problem.Detail

@@ -75,6 +75,24 @@ func (pf *preflight) dryRunPlan(ctx context.Context, account string, detail *jou
 		}
 		changes.addStep(ctx, step, expected, a)
 	}
+	return pf.dryRunVerifications(ctx, account, detail)
+}
+
+// dryRunVerifications checks that each verification Job can be created after the change, and that it can be read.
+func (pf *preflight) dryRunVerifications(ctx context.Context, account string,
+	detail *journal.MemberDetail) rollout.Result {
+	p := pf.Plans[account]
+	for i, step := range p.Verifications {
+		a := pf.dryRunOp(ctx, account, step.Op)
+		if a.OK() {
+			_, a = pf.client.WithRepeatedReads().GetObjectWithRetry(ctx, pf.agentDeadline, account, step.Ref)
+		} else {
+			a = pf.ignoreSpuriousFailure(ctx, &plan.Plan{Steps: p.AllSteps()}, len(p.Steps)+i, detail, a)
+		}
+		if !a.OK() {
+			return pf.skipIfDisconnected(pf.stepFailure(account, step, a.ToProblem(nil, step.MayTouchSecret)))
+		}
+	}
 	return rollout.Result{Code: rollout.Success}
 }
 

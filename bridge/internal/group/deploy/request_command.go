@@ -70,6 +70,9 @@ func (d *Deployer) RunCommand(ctx context.Context, r *groupspec.Spec, members []
 	if r.Substitute && req.resumable && existing == nil && slices.ContainsFunc(p.Steps, copiesLiveFields) {
 		err = errors.New("with substitution, traffic management and use-source-capacity need a newer plugin; " +
 			"upgrade the plugin")
+	} else if req.resumable && req.HasVerification() {
+		// An old plugin sends each manifest separately, so the Job could not stop the rollout of the others.
+		err = errors.New("annotation fairlead.io/verify needs a newer plugin; upgrade the plugin")
 	} else {
 		err = req.Substitute(ctx, d.Directory, existing)
 	}

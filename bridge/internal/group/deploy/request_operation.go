@@ -150,6 +150,10 @@ func (r *rolloutRequest) setPlans(ctx context.Context, m *clouddriverv1.RolloutR
 			r.Plans[p.GetMember()], r.ReplanEachWave = planset.MemberPlan{Plan: parsed[key]}, true
 		}
 	}
+	if r.verb != journal.DeployVerb && r.HasVerification() {
+		return errors.New("annotation fairlead.io/verify works only in a Deploy (Manifest) stage; " +
+			"move the Job to that stage, or remove the annotation")
+	}
 	r.setTarget(ctx)
 	r.skipMissingDisableTargets()
 	return nil
@@ -169,7 +173,7 @@ func selectCommands(commands []*linkv1.Operation, indexes []uint32) (picked []*l
 // target stays empty if there is no such plan.
 func (r *rolloutRequest) setTarget(ctx context.Context) {
 	i := slices.IndexFunc(r.Members, func(name string) bool {
-		return !r.Plans[name].PlanningFailed() && len(r.Plans[name].Steps) > 0
+		return !r.Plans[name].PlanningFailed() && !r.Plans[name].IsEmpty()
 	})
 	if i >= 0 {
 		r.target = describePlan(ctx, r.Plans[r.Members[i]].Plan)
@@ -195,6 +199,9 @@ func describePlan(ctx context.Context, p *plan.Plan) string {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s plan.Step) bool {
 		return s.IsTrafficPatch || s.IsRecreate && s.Manifest == nil
 	})
+	if len(steps) == 0 {
+		steps = p.Verifications
+	}
 	main := max(0, slices.IndexFunc(steps, func(s plan.Step) bool { return s.Ref.IsWorkload() }))
 	_, _, target := operations.VerbAndTarget(ctx, steps[main].Op)
 	return english.AndMore(target, len(steps)-1)

@@ -81,8 +81,8 @@ func (s *saver) save(ctx context.Context, a rollout.Save) (signals rollout.Signa
 	case stop.ReasonCode != "":
 	case superseded.ReasonCode != "":
 		stop = superseded
-	case a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking) > 0:
-		// A freeze or an open circuit breaker matters only while some members still have to be changed or to soak.
+	case a.State.CountMembers(rollout.Pending, rollout.Applying, rollout.Soaking, rollout.Verifying) > 0:
+		// A freeze or an open circuit breaker matters only while members still have to be changed, soaked or verified.
 		stop = s.Guard.StopReason(ctx, s.Spec.Name, a.State.Members, a.State.CountMembers(rollout.Applying) > 0)
 	}
 	signals.StopCode, signals.StopReason = stop.ReasonCode, stop.Reason

@@ -121,6 +121,8 @@ func (o *Outputs) ForCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte
 		printed = append(printed, output)
 	}
 	switch {
+	case len(printed) == 0 && p.IsVerificationCommand(command):
+		// Without output, Clouddriver omits the Job from its result, so Orca does not wait for the deleted Job.
 	case len(printed) == 0:
 		return member.FailedOutcome("no objects passed to " + operations.Verb(op)), nil
 	case len(printed) > 1 && op.GetApply() != nil:

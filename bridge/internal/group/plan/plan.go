@@ -23,14 +23,16 @@ type Plan struct {
 	// Clouddriver ignores.
 	Commands []*linkv1.Operation
 	Steps    []Step
+	// Verifications create the Jobs that test the change. They are not changes, so they have no claims.
+	Verifications []Step
 	// Digest is a hash of the commands. Two plans with the same commands have the same digest.
 	Digest string
 	// ClaimedObjects lists the objects that the plan changes. It maps the key of each object (Ref.Key) to a digest of
 	// the change. Two rollouts conflict if they claim the same key, unless both have the same non-empty digest for it.
 	// That exception is needed because many pipelines apply the same Namespace.
 	ClaimedObjects map[string]string
-	// Template is the plan with placeholders that this plan was rendered from, or nil. In a rendered plan, only Steps
-	// has the member's values, and Commands still has the placeholders.
+	// Template is the plan with placeholders that this plan was rendered from, or nil. In a rendered plan, only the
+	// steps have the member's values, and Commands still has the placeholders.
 	Template *Plan
 }
 
@@ -99,6 +101,9 @@ func New(commands []*linkv1.Operation, seed string, caller *linkv1.Caller) (*Pla
 			step.CommandIndex, step.MayTouchSecret = i, redact.MayTouchSecret(step.Op)
 			p.addStep(step)
 		}
+	}
+	if err := p.extractVerifications(seed); err != nil {
+		return nil, err
 	}
 	p.Digest, p.ClaimedObjects = hex.EncodeToString(digest.Sum(nil)[:16]), p.claimedObjects()
 	return p, nil

@@ -64,3 +64,10 @@ func (s *Set) HasStep(matches func(member string, step plan.Step) bool) bool {
 			slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return matches(member, step) })
 	})
 }
+
+// HasVerification reports whether the plan of any member has a verification Job.
+func (s *Set) HasVerification() bool {
+	return slices.ContainsFunc(s.Members, func(member string) bool {
+		return !s.Plans[member].PlanningFailed() && len(s.Plans[member].Verifications) > 0
+	})
+}

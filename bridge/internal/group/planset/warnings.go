@@ -22,9 +22,10 @@ func (s *Set) SubstitutionWarnings() []string {
 		if checked[p] = true; p.Template != nil {
 			return nil
 		}
-		if i := slices.IndexFunc(p.Steps, substitution.StepHasPlaceholder); i >= 0 && s.Values == nil {
+		steps := p.AllSteps()
+		if i := slices.IndexFunc(steps, substitution.StepHasPlaceholder); i >= 0 && s.Values == nil {
 			return []string{fmt.Sprintf(`%s%s has a ((fairlead…)) placeholder, which is not replaced `+
-				`because the group does not set "substitute: true"`, prefix, p.Steps[i].Ref)}
+				`because the group does not set "substitute: true"`, prefix, steps[i].Ref)}
 		}
 	}
 	return nil
@@ -33,9 +34,9 @@ func (s *Set) SubstitutionWarnings() []string {
 // AnnotationWarnings returns the warnings about the annotations in one plan. All plans have the stage's manifests.
 func (s *Set) AnnotationWarnings() []string {
 	for _, member := range s.Members {
-		if p := s.Plans[member].Plan; p != nil && len(p.Steps) > 0 {
+		if p := s.Plans[member].Plan; p != nil && !p.IsEmpty() {
 			var manifests []plan.Object
-			for _, step := range p.Steps {
+			for _, step := range p.AllSteps() {
 				manifests = append(manifests, step.Manifest)
 			}
 			return annotations.Warnings(manifests)

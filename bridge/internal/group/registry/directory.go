@@ -148,6 +148,12 @@ func (d *Directory) Resolve(name string) (r *groupspec.Spec, members []string, e
 	return r, AccountNames(MembersOf(r, all)), nil
 }
 
+// IsGroup reports whether commands for an account go to a group.
+func (d *Directory) IsGroup(name string) bool {
+	spec, _, err := d.Resolve(name)
+	return spec != nil || err != nil // Only a group has an error.
+}
+
 // LookupFor returns the current values of a member. An account that no longer exists has no labels.
 func (d *Directory) LookupFor(ctx context.Context, spec *groupspec.Spec, member string) substitution.Lookup {
 	account, _ := d.Accounts.Find(ctx, member)

@@ -156,7 +156,7 @@ func (d *Directory) ValidateScope(ctx context.Context, member string, p *plan.Pl
 	if allowed.isUnrestricted() {
 		return nil
 	}
-	for _, step := range p.Steps {
+	for _, step := range p.AllSteps() {
 		// Allow an empty namespace, as Clouddriver does for a single account. The resource is then cluster-scoped, or
 		// it goes to the default namespace of the member's kubeconfig.
 		if namespace := step.Ref.Namespace; namespace != "" && !allowed.allowsNamespace(namespace) {

@@ -39,6 +39,14 @@ type SoakCheck struct {
 	IsLast bool
 }
 
+// Verify runs a member's verification Jobs. Report the result with Machine.RecordVerifyResult, and each created Job
+// with Machine.RecordVerifyProgress.
+type Verify struct {
+	Member string
+	// CreatedJobCount is Verification.CreatedJobCount. These Jobs must not be created again.
+	CreatedJobCount int
+}
+
 // Save writes the state to the journal and reads the Signals. Report the result with Machine.RecordSaveSuccess or
 // Machine.RecordSaveFailure. Only one Save is in flight at a time.
 type Save struct {
@@ -63,6 +71,7 @@ func (DryRun) action()      {}
 func (Apply) action()       {}
 func (HealthCheck) action() {}
 func (SoakCheck) action()   {}
+func (Verify) action()      {}
 func (Save) action()        {}
 func (Replan) action()      {}
 func (Finish) action()      {}
@@ -81,7 +90,7 @@ const (
 	// Config.MaxFailures.
 	Conflict
 	// Deferred means that an Apply changed nothing, because Machine.MayChange returned false just before the first
-	// change. The machine repeats the Apply once changes are allowed again.
+	// change. The machine repeats the Apply once changes are allowed again. The same applies to a Verify.
 	Deferred
 	// Unknown means that a SoakCheck could not tell whether the member is healthy. The time does not count as soaked.
 	Unknown
@@ -92,7 +101,7 @@ type Result struct {
 	Problem
 
 	Code ResultCode
-	// NothingChanged is true if a failed Apply certainly changed nothing in the member.
+	// NothingChanged is true if an Apply had no steps, or failed and certainly changed nothing in the member.
 	NothingChanged bool
 	// PodsWereReplaced is true if the result of a SoakCheck is Unknown because none of the soaked pods is left.
 	PodsWereReplaced bool

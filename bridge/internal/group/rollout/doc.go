@@ -7,10 +7,10 @@
 //
 // A rollout first dry-runs the change in every member. It then applies the change wave by wave:
 //
-//	pending ─▶ applying ─▶ progressing ─▶ healthy ─▶ soaking ─▶ healthy
-//	   │          ├──▶ applied (health is not checked)  │
-//	   ▼          ▼            ▼                        ▼
-//	skipped     failed       failed                   failed
+//	pending ─▶ applying ─▶ progressing ─▶ healthy ─▶ soaking ─▶ verifying ─▶ healthy
+//	   │          ├──▶ applied (health is not checked)  │           │
+//	   ▼          ▼            ▼                        ▼           ▼
+//	skipped     failed       failed                   failed      failed
 //
 // Invariants:
 //   - If any member rejects the dry run, no member is changed.
@@ -20,6 +20,8 @@
 //   - A member can also be skipped just before its change. The rollout stops if that leaves it without its canary.
 //   - A wave with a soak time ends only after each of its members has failed or was seen healthy for that long. Time in
 //     which a member's health is unknown does not count, and a completed soak is not repeated.
+//   - If the plans have verification Jobs, a wave ends only after each of its members has failed or has passed them
+//     after the soak. The journal records a member as verifying first, and a recorded Job is never created again.
 //   - In a wave with a concurrency limit, at most that many members are applying or progressing. The others stay
 //     pending, also in the journal.
 //   - The waves and the [Policy] are stored when the dry run has passed, and never change afterward.

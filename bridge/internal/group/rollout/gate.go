@@ -113,7 +113,7 @@ func (m *Machine) updateWaitReason(now time.Time) {
 		// has not been read recently.
 		reason = Problemf(reasoncode.Paused, pausedReason)
 	}
-	waiting := reason.ReasonCode != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking) > 0
+	waiting := reason.ReasonCode != "" || m.isPaused(now) || m.state.CountMembers(Progressing, Soaking, Verifying) > 0
 	if waiting && now.Sub(m.gate.createdAt) > planTTL {
 		m.gate.hasStalePlans = true
 	}

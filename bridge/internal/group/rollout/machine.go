@@ -23,6 +23,8 @@ type Config struct {
 	PlannedWave    int
 	// AutoRollback is true if the rollout is rolled back unless the journal records its success.
 	AutoRollback bool
+	// Verifies is true if the plans have verification Jobs. Both health timeouts must then be positive.
+	Verifies bool
 }
 
 // Machine is the state machine of one rollout. Each owner of the rollout creates its own Machine. It is not safe for
@@ -70,7 +72,7 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	if p := state.Policy; p != nil {
 		cfg.MaxFailures, cfg.HealthTimeout = p.MaxFailures, p.HealthTimeout
-		cfg.LastWaveHealthTimeout = p.LastWaveHealthTimeout
+		cfg.LastWaveHealthTimeout, cfg.Verifies = p.LastWaveHealthTimeout, cfg.Verifies || p.Verifies
 	}
 	m := newMachine(now, cfg, state)
 	m.dryRunPassed, m.journal.resumed = true, true
@@ -175,6 +177,7 @@ func (m *Machine) RecordApplyResult(member string, r Result) {
 	case m.healthTimeout(i) == 0:
 		m.setPhase(i, Applied, Problem{})
 	default:
+		m.state.Members[i].Changed = !r.NothingChanged
 		m.setPhase(i, Progressing, Problem{})
 	}
 }
@@ -195,7 +198,7 @@ func (m *Machine) RecordHealthResult(now time.Time, member string, r Result) {
 	case m.state.Outcome != Running:
 	case r.Code == Success:
 		m.memberRuntimes[i].healthyAt = now
-		m.setPhase(i, Healthy, Problem{})
+		m.setHealthy(i)
 	default:
 		m.failMember(i, r)
 	}
@@ -288,6 +291,9 @@ func (m *Machine) advance(now time.Time) []Action {
 		if checks, complete := m.soakWave(now); !complete {
 			return append(actions, checks...)
 		}
+		if verifications, complete := m.verifyWave(now); !complete {
+			return append(actions, verifications...)
+		}
 	}
 	if m.state.CountMembers(Pending) > 0 {
 		return append(actions, m.startNextWave(now)...)
@@ -341,6 +347,7 @@ func (m *Machine) finishStopping(now time.Time) {
 			started = max(started, member.Wave)
 		}
 	}
+	m.stopVerifications()
 	m.state.StartedWaveCount = started
 	if started == 0 {
 		m.end(Rejected)

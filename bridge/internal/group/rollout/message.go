@@ -109,6 +109,9 @@ func (s State) Progress() string {
 		line = fmt.Sprintf("wave %d of %d: %d of %d clusters soaking, %s", s.StartedWaveCount, s.WaveCount(), n,
 			len(wave.Members), DescribeSoakLeft(current.SoakLeft, current.Soak))
 	}
+	if n := wave.CountMembers(Verifying); n > 0 {
+		line += fmt.Sprintf(", %d verifying", n)
+	}
 	if n := wave.CountMembers(Pending); n > 0 {
 		line += fmt.Sprintf(", %d queued (maxConcurrent is %d)", n, s.Wave(s.StartedWaveCount).MaxConcurrent)
 	}
@@ -117,7 +120,7 @@ func (s State) Progress() string {
 	}
 	var waiting []Member
 	for _, m := range s.Members {
-		if (m.Phase == Progressing || m.Phase == Soaking) && m.Reason != "" {
+		if (m.Phase == Progressing || m.Phase == Soaking || m.Phase == Verifying) && m.Reason != "" {
 			waiting = append(waiting, m)
 		}
 	}

@@ -42,6 +42,20 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 				s.Waves[s.StartedWaveCount-1].SoakLeft = s.Wave(s.StartedWaveCount).Soak
 			}
 		}},
+		{"takes a member as verified", ruleVerified, corruptVerification(func(v *Verification) { v.HasPassed = true })},
+		{"forgets a created Job", ruleVerifyOnce, corruptVerification(func(v *Verification) { v.CreatedJobCount = 0 })},
+		{"forgets to delete a Job", ruleJobCleanup, func(o *owner) {
+			for i := range o.m.state.Members {
+				if o.m.state.Members[i].Phase == Failed {
+					o.m.state.Members[i].Verification.HasStarted = false
+				}
+			}
+		}},
+		{"verifies before the soak", ruleVerifyStart, func(o *owner) {
+			for i := range o.m.state.Waves {
+				o.m.state.Waves[i].SoakLeft = 0
+			}
+		}},
 		{"exceeds the concurrency limit", ruleConcurrency, func(o *owner) {
 			for i := range o.m.state.Waves {
 				o.m.state.Waves[i].MaxConcurrent = 0

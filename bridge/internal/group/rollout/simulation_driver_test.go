@@ -147,6 +147,8 @@ func (o *owner) start(action Action) {
 	case SoakCheck:
 		o.checkSoakStart(a)
 		o.soak(a)
+	case Verify:
+		o.startVerification(a)
 	case Save:
 		o.writes++
 		o.save(a, func(signals Signals, ok bool) {

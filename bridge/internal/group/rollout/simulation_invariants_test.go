@@ -47,6 +47,7 @@ func (w *world) violate(r rule, format string, args ...any) {
 func (o *owner) checkApply(a Apply) {
 	w, r, members := o.w, o.r, o.m.state.Members
 	wave := members[o.m.indexByName[a.Member]].Wave
+	o.checkVerified(o.m.state, wave)
 	for _, member := range members {
 		switch t := r.targets[member.Name]; {
 		case !t.passed && (!t.skipped || member.Name == a.Member):
@@ -138,6 +139,7 @@ func (o *owner) checkSuccess(s State) {
 	if !s.Outcome.Succeeded() {
 		return
 	}
+	o.checkVerified(s, s.WaveCount()+1)
 	w, succeeded := o.w, 0
 	for _, member := range s.Members {
 		timeout := w.cfg.HealthTimeout
@@ -165,7 +167,7 @@ func (w *world) checkResult(r *request) {
 	s := *r.result
 	w.checkNotAbandoned(r)
 	w.checkChanged(r, s, "result")
-	if s.Outcome == Running || s.CountMembers(Applying, Soaking) > 0 {
+	if s.Outcome == Running || s.CountMembers(Applying, Soaking, Verifying) > 0 {
 		w.violate(ruleEnds, "%s has the unfinished result %+v", r.id, s)
 	}
 	if w.benign && r.index == len(w.requests)-1 && s.Outcome != Complete {

@@ -109,7 +109,8 @@ func (o *owner) save(a Save, done func(Signals, bool)) {
 			}
 			signals.PipelineIsPaused, signals.SincePauseReport = r.stage.pausedAt > r.polledAt, w.now-r.stage.pausedAt
 			signals.StopReason = cmp.Or(r.row.stopReason, signals.StopReason)
-			if signals.StopReason == "" && w.frozenSince != 0 && a.State.CountMembers(Pending, Applying, Soaking) > 0 {
+			if signals.StopReason == "" && w.frozenSince != 0 &&
+				a.State.CountMembers(Pending, Applying, Soaking, Verifying) > 0 {
 				signals.StopReason = freezeReason
 			}
 			return true
@@ -128,6 +129,7 @@ func (o *owner) write(a Save, replied bool) (owned bool) {
 	}
 	if stored.updatedAt = o.w.now; a.StateChanged {
 		stored.state, stored.unchecked = a.State, true
+		o.deleteJobs(a.State)
 		if !replied {
 			o.w.reached[ambiguousCommit]++
 		}

@@ -56,6 +56,11 @@ const (
 	soakFailed
 	soakPaused
 	soakResumed
+	jobPassed
+	jobFailed
+	jobTimedOut
+	jobVanished
+	jobResumed
 	waitedForSlot
 	replannedBatch
 	situationCount
@@ -94,6 +99,11 @@ var situationNames = [situationCount]string{
 	soakFailed:             "a member became unhealthy during a soak",
 	soakPaused:             "a member's health was unknown during a soak",
 	soakResumed:            "a new owner continued a soak",
+	jobPassed:              "a rollout continued after a verification",
+	jobFailed:              "a verification Job failed",
+	jobTimedOut:            "a verification Job timed out",
+	jobVanished:            "a verification Job was deleted before its result",
+	jobResumed:             "a new owner waited for an existing verification Job",
 	waitedForSlot:          "a member was changed after it had waited for the concurrency limit",
 	replannedBatch:         "a later batch of a wave got new plans",
 }

@@ -126,6 +126,7 @@ type target struct {
 	replanned bool
 	// soaked is how long a SoakCheck has seen the member healthy.
 	soaked time.Duration
+	job    verificationJob
 }
 
 func newWorld(seed uint64) *world {
@@ -144,6 +145,7 @@ func newWorld(seed uint64) *world {
 		w.clusters = append(w.clusters, &cluster{name: fmt.Sprint("c", i+1), process: 1})
 	}
 	w.chooseWaveSettings()
+	w.chooseVerification()
 	w.cfg.PlanWaves = canaryThen(waveSize, w.waveSettings...)
 	w.chooseFaults()
 	return w

@@ -17,7 +17,9 @@ const (
 	Progressing Phase = "progressing"
 	// Soaking means that the member has become healthy and must stay healthy. Only a running rollout has this phase.
 	Soaking Phase = "soaking"
-	Healthy Phase = "healthy"
+	// Verifying means that the member has soaked, and that its verification Jobs are running.
+	Verifying Phase = "verifying"
+	Healthy   Phase = "healthy"
 	// Applied means that the member has the change and that the rollout does not check its health.
 	Applied Phase = "applied"
 	Failed  Phase = "failed"
@@ -75,7 +77,8 @@ type Member struct {
 	Wave  int   `json:"wave,omitempty"`
 	Phase Phase `json:"phase"`
 	// Changed reports whether the member has, or may have, at least a part of the change.
-	Changed bool `json:"changed,omitempty"`
+	Changed      bool         `json:"changed,omitempty"`
+	Verification Verification `json:"verification,omitzero"`
 }
 
 // IsParticipant reports whether the rollout has changed the member or intends to.

@@ -52,6 +52,7 @@ type Policy struct {
 	MaxFailures           int           `json:"maxFailures,omitempty"`
 	HealthTimeout         time.Duration `json:"healthTimeout,omitempty"`
 	LastWaveHealthTimeout time.Duration `json:"lastWaveHealthTimeout,omitempty"`
+	Verifies              bool          `json:"verifies,omitempty"`
 }
 
 // Wave returns the wave with the given number, starting at 1. A rollout that an older bridge started has no stored
@@ -82,7 +83,7 @@ func (m *Machine) assignWaves() {
 		m.cfg.LastWaveHealthTimeout = m.cfg.HealthTimeout
 	}
 	m.state.Policy = &Policy{MaxFailures: m.cfg.MaxFailures, HealthTimeout: m.cfg.HealthTimeout,
-		LastWaveHealthTimeout: m.cfg.LastWaveHealthTimeout}
+		LastWaveHealthTimeout: m.cfg.LastWaveHealthTimeout, Verifies: m.cfg.Verifies}
 	m.state.WaveWarnings, m.dryRunPassed = plan.Warnings, true
 }
 
@@ -158,7 +159,7 @@ func (m *Machine) startWaitingMembers(now time.Time) {
 // stopIfRequiredWaveFailed stops the rollout if a required wave has no member left that could prove the change.
 func (m *Machine) stopIfRequiredWaveFailed(wave int) {
 	if m.state.Wave(wave).Required &&
-		m.state.countInWave(wave, Pending, Applying, Progressing, Soaking, Healthy, Applied) == 0 {
+		m.state.countInWave(wave, Pending, Applying, Progressing, Soaking, Verifying, Healthy, Applied) == 0 {
 		m.Stop(Problemf(reasoncode.MembersFailed, "all members that were chosen for wave %d failed", wave))
 	}
 }

@@ -44,7 +44,7 @@ func Parse(p *plan.Plan, spec *groupspec.Spec) (*Template, error) {
 		}
 	}
 	t := &Template{source: p, claims: maps.Clone(p.ClaimedObjects), plans: map[string]*plan.Plan{}}
-	for _, step := range p.Steps {
+	for _, step := range p.AllSteps() {
 		d, err := parseStep(step)
 		if err != nil {
 			return nil, err
@@ -177,19 +177,20 @@ func (t *Template) Render(lookup Lookup) (*plan.Plan, error) {
 	if p, found := t.plans[digest]; found {
 		return p, nil
 	}
+	steps, n := t.source.AllSteps(), len(t.source.Steps)
 	p := &plan.Plan{
-		Commands: t.source.Commands, Steps: slices.Clone(t.source.Steps), Digest: digest, ClaimedObjects: t.claims,
-		Template: t.source,
+		Commands: t.source.Commands, Steps: steps[:n:n], Verifications: steps[n:], Digest: digest,
+		ClaimedObjects: t.claims, Template: t.source,
 	}
 	size := 0
 	for i, d := range t.documents {
 		if d == nil {
 			continue
 		}
-		if err := renderStep(&p.Steps[i], d, lookup); err != nil {
+		if err := renderStep(&steps[i], d, lookup); err != nil {
 			return nil, err
 		}
-		size += proto.Size(p.Steps[i].Op)
+		size += proto.Size(steps[i].Op)
 	}
 	t.plans[digest], t.renderedBytes = p, t.renderedBytes+size
 	return p, nil

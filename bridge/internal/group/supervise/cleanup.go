@@ -57,7 +57,7 @@ func isBetweenBatches(row store.Rollout) bool {
 	var summary journal.Summary
 	return json.Unmarshal([]byte(row.Plan), &summary) == nil && summary.State != nil &&
 		summary.State.CountMembers(rollout.Pending) > 0 &&
-		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking) == 0
+		summary.State.CountMembers(rollout.Applying, rollout.Progressing, rollout.Soaking, rollout.Verifying) == 0
 }
 
 // CleanUpJournal runs one round of RunCleanup.

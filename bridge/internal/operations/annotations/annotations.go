@@ -36,6 +36,16 @@ func Warnings(manifests []plan.Object) []string {
 	return collectProblems(manifests, readiness.AnnotationWarnings)
 }
 
+// SingleAccountProblems is like ValidateManifests, for the annotations that work only in a group.
+func SingleAccountProblems(manifests []plan.Object) []string {
+	return collectProblems(manifests, readiness.SingleAccountProblems)
+}
+
+// RejectVerification returns an error if an operation for a single account has a verification Job.
+func RejectVerification(op *linkv1.Operation) error {
+	return joinProblems(SingleAccountProblems(manifestsOf(op)))
+}
+
 func collectProblems(manifests []plan.Object, check func(map[string]any) []string) (problems []string) {
 	omitted := 0
 	for _, manifest := range manifests {
@@ -55,7 +65,9 @@ func collectProblems(manifests []plan.Object, check func(map[string]any) []strin
 
 // ValidateOperations returns an error if a manifest or a patch of any operation has an invalid annotation. It ignores
 // nil operations.
-func ValidateOperations(ops ...*linkv1.Operation) error { return validate(manifestsOf(ops...)) }
+func ValidateOperations(ops ...*linkv1.Operation) error {
+	return joinProblems(ValidateManifests(manifestsOf(ops...)))
+}
 
 // manifestsOf returns the manifests of operations. For a patch, it returns a manifest with the patched annotations.
 func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object) {
@@ -71,8 +83,8 @@ func manifestsOf(ops ...*linkv1.Operation) (manifests []plan.Object) {
 	return manifests
 }
 
-func validate(manifests []plan.Object) error {
-	if problems := ValidateManifests(manifests); len(problems) > 0 {
+func joinProblems(problems []string) error {
+	if len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
 	}
 	return nil
@@ -118,7 +130,11 @@ func patchedAnnotations(patch *linkv1.Patch) map[string]any {
 
 // Guard is a call.Runner that rejects a mutation with an invalid annotation. It passes all other operations to Next,
 // and adds a warning for each annotation that has no effect.
-type Guard struct{ Next call.Runner }
+type Guard struct {
+	Next call.Runner
+	// IsGroup reports whether an account is a group. It is nil if Next serves only single accounts.
+	IsGroup func(account string) bool
+}
 
 // Run implements call.Runner.
 func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, opts call.Options,
@@ -127,8 +143,12 @@ func (g Guard) Run(ctx context.Context, account string, op *linkv1.Operation, op
 		return g.Next.Run(ctx, account, op, opts, output)
 	}
 	manifests := manifestsOf(op)
+	problems := SingleAccountProblems(manifests)
+	if len(problems) == 0 || g.IsGroup != nil && g.IsGroup(account) {
+		problems = ValidateManifests(manifests)
+	}
 	// Do not reject a resumed command, because an earlier attempt may have changed clusters.
-	if err := validate(manifests); err != nil && opts.Resumption.Token == "" {
+	if err := joinProblems(problems); err != nil && opts.Resumption.Token == "" {
 		return rejection(err), nil
 	}
 	warnings := Warnings(manifests)

@@ -38,6 +38,7 @@ func TestGuard_RejectsOnlyInvalidAnnotations(t *testing.T) {
 		"replace":         {args: "replace -o json -f -", stdin: invalid, want: badWait},
 		"misspelled":      {args: apply, stdin: manifest("fairlead.io/failafter: 30s"), want: "did you mean"},
 		"many":            {args: apply, stdin: strings.Repeat(invalid, maxProblems+2), want: "; and 2 more"},
+		"single account":  {args: apply, stdin: manifest(`fairlead.io/verify: "true"`), want: "only in a group"},
 		"undecodable":     {args: apply, stdin: "{"},
 		"resumed":         {args: apply, stdin: invalid, resume: "token"},
 		"no manifest":     {args: "delete deployment/web"},

@@ -11644,7 +11644,8 @@ func (x *Rollout_Wave) GetMaxConcurrent() uint32 {
 type Rollout_Member struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Account string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// One of pending, applying, progressing, soaking, healthy, applied (changed, health not checked), failed, skipped.
+	// One of pending, applying, progressing, soaking, verifying, healthy, applied (changed, health not checked),
+	// failed, skipped.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the member failed, was skipped, or is not healthy yet.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`

@@ -528,9 +528,11 @@ func (x *ValidateManifestsRequest) GetManifests() []*structpb.Struct {
 type ValidateManifestsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each problem names the resource, the annotation, its value and the fix. Empty if all manifests are valid.
-	Problems      []string `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problems []string `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	// False for a bridge that would deploy a Job with the annotation fairlead.io/verify as an ordinary Job.
+	SupportsVerification bool `protobuf:"varint,2,opt,name=supports_verification,json=supportsVerification,proto3" json:"supports_verification,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ValidateManifestsResponse) Reset() {
@@ -568,6 +570,13 @@ func (x *ValidateManifestsResponse) GetProblems() []string {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *ValidateManifestsResponse) GetSupportsVerification() bool {
+	if x != nil {
+		return x.SupportsVerification
+	}
+	return false
 }
 
 // Planning identifies the plan that a read belongs to.
@@ -3112,9 +3121,10 @@ const file_fairlead_clouddriver_v1_clouddriver_proto_rawDesc = "" +
 	"\fSTATE_FAILED\x10\x02\"k\n" +
 	"\x18ValidateManifestsRequest\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x125\n" +
-	"\tmanifests\x18\x02 \x03(\v2\x17.google.protobuf.StructR\tmanifests\"7\n" +
+	"\tmanifests\x18\x02 \x03(\v2\x17.google.protobuf.StructR\tmanifests\"l\n" +
 	"\x19ValidateManifestsResponse\x12\x1a\n" +
-	"\bproblems\x18\x01 \x03(\tR\bproblems\"@\n" +
+	"\bproblems\x18\x01 \x03(\tR\bproblems\x123\n" +
+	"\x15supports_verification\x18\x02 \x01(\bR\x14supportsVerification\"@\n" +
 	"\bPlanning\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\"\x9b\x01\n" +

@@ -14,6 +14,7 @@ import java.util.Map;
 /** Asks the bridge to validate the fairlead.io annotations of an operation's manifests before the operation runs. */
 final class ManifestValidation {
   private static final String ANNOTATION_PREFIX = "fairlead.io/";
+  private static final String VERIFY_ANNOTATION = ANNOTATION_PREFIX + "verify";
   private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
   private final BridgeClient bridge;
@@ -21,6 +22,7 @@ final class ManifestValidation {
   private final String account;
   /** The annotated manifests, reduced to the fields that the protocol allows. */
   private final List<Map<String, Object>> manifests = new ArrayList<>();
+  private boolean hasVerification;
 
   ManifestValidation(BridgeClient bridge, BridgeRetry retry, String account, List<Map<?, ?>> allManifests) {
     this.bridge = bridge;
@@ -36,6 +38,7 @@ final class ManifestValidation {
     if (annotations.isEmpty() && templateAnnotations.isEmpty()) {
       return;
     }
+    hasVerification |= annotations.containsKey(VERIFY_ANNOTATION);
     Map<String, Object> reducedMetadata = new HashMap<>(Map.of("annotations", annotations));
     // A Job often has only a name prefix, which identifies it equally well in a message.
     putIfString(reducedMetadata, "name", metadata.get("generateName"));
@@ -57,7 +60,7 @@ final class ManifestValidation {
       String name = String.valueOf(key);
       if (name.startsWith(ANNOTATION_PREFIX)) {
         selected.put(name, value);
-      } else if (name.endsWith("/fail-after") || name.endsWith("/wait")) {
+      } else if (name.endsWith("/fail-after") || name.endsWith("/wait") || name.endsWith("/verify")) {
         selected.put(name, "");
       }
     });
@@ -79,23 +82,36 @@ final class ManifestValidation {
     if (manifests.isEmpty()) {
       return;
     }
-    JsonNode problems;
+    JsonNode response;
     try {
-      problems = retry.run(account,
+      response = retry.run(account,
           () -> bridge.call("ValidateManifests", Map.of("account", account, "manifests", manifests), CALL_TIMEOUT),
-          e -> !(e instanceof BridgeClient.RejectedException) && !BridgeClient.isUnimplemented(e)).path("problems");
+          e -> !(e instanceof BridgeClient.RejectedException) && !BridgeClient.isUnimplemented(e));
     } catch (IOException e) {
       if (BridgeClient.isUnimplemented(e)) {
+        rejectVerification();
         return;
       }
       throw new IllegalStateException("account \"" + account + "\": cannot validate the fairlead.io annotations: "
           + e.getMessage() + "; nothing was changed", e);
     }
+    if (!response.path("supportsVerification").asBoolean()) {
+      rejectVerification();
+    }
+    JsonNode problems = response.path("problems");
     if (problems.size() > 0) {
       StringBuilder message =
           new StringBuilder("account \"" + account + "\": invalid annotations; nothing was changed");
       problems.forEach(problem -> message.append('\n').append(problem.asText()));
       throw new IllegalArgumentException(DisplayText.format(message.toString()));
+    }
+  }
+
+  /** Throws if there is a verification Job, which an older bridge would run before the workloads are healthy. */
+  private void rejectVerification() {
+    if (hasVerification) {
+      throw new IllegalStateException("account \"" + account + "\": annotation " + VERIFY_ANNOTATION
+          + " needs a newer bridge; upgrade the bridge; nothing was changed");
     }
   }
 

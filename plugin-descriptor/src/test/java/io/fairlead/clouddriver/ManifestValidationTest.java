@@ -80,6 +80,18 @@ class ManifestValidationTest {
   }
 
   @Test
+  void rejectsVerificationWithAnOlderBridge() {
+    Map<?, ?> job = Map.of("kind", "Job", "metadata", Map.of("annotations", Map.of("fairlead.io/verify", "true")));
+    bridge.validationErrors.add(404);
+    for (String older : List.of("a bridge without validation", "a bridge without verification")) {
+      assertTrue(assertThrows(IllegalStateException.class, () -> deploy(BridgeRetry.NONE, job), older).getMessage()
+          .contains("upgrade the bridge"), older);
+    }
+    bridge.validationResponse = "{\"supportsVerification\":true}";
+    assertEquals("deployed", deploy(BridgeRetry.NONE, job));
+  }
+
+  @Test
   void waitsForARestartingBridge() {
     bridge.validationErrors.addAll(List.of(503, 503));
     assertEquals("deployed", deploy(new BridgeRetry(Duration.ofHours(1), Duration.ZERO), ANNOTATED));
