@@ -86,10 +86,11 @@ func TestVerification_RunsInEveryMemberWithAnyStrategy(t *testing.T) {
 				}
 			}
 			expectText(t, string(result.GetOutputs()[len(commands)].GetStdout()), `"uid"`, `"web"`)
-			expectText(t, s.log(), "wave 1 of 3: 0 of 1 clusters done, 1 verifying", "wave 3 of 3: 0 of 1 clusters done, 1 verifying")
+			expectText(t, s.log(), "wave 1 of 3: 0 of 1 clusters done, 1 verifying",
+				"wave 3 of 3: 0 of 1 clusters done, 1 verifying")
 			expectText(t, w.storedSummary(s), `"reasonCode":"Verified"`)
-			if stored := w.storedSummary(s) + string(w.journal[s.id].EncryptedDetail); strings.Contains(stored, "smoke") ||
-				len(w.desired) != 1 {
+			stored := w.storedSummary(s) + string(w.journal[s.id].EncryptedDetail)
+			if strings.Contains(stored, "smoke") || len(w.desired) != 1 {
 				t.Errorf("the Job is in the diff, the claims or the %d desired objects: %s", len(w.desired), stored)
 			}
 		})
@@ -257,6 +258,10 @@ func TestVerification_WorksInOtherRollouts(t *testing.T) {
 		expectText(t, w.rollOut(t, deployStage(applyCommand(verificationJob("smoke", failingImage)),
 			applyCommand(verificationJob("later", "1")))), "0 of 3 clusters changed", "verification job smoke-")
 		w.expectJobWrites(t, verifiedWrites, "create "+webKey)
+		statuses, err := w.groups().Statuses.Rollouts(t.Context(), "shops", "", 1)
+		if must.NoError(t, err); statuses[0].Rollback != nil {
+			t.Error("the status announces a rollback, although nothing was changed")
+		}
 	})
 	runWithFixture(t, "a new namespace", func(t *testing.T, w *fixture) {
 		w.mustRollOut(t, deployStage(applyCommand(strings.Replace(verificationJob("smoke", "1"), `"n"`, `"new"`, 1)),

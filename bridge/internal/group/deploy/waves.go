@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/bridge/internal/group/groupspec"
 	"github.com/fairlead/fairlead/bridge/internal/group/journal"
+	"github.com/fairlead/fairlead/bridge/internal/group/plan"
 	"github.com/fairlead/fairlead/bridge/internal/group/registry"
 	"github.com/fairlead/fairlead/bridge/internal/group/rollout"
 	"github.com/fairlead/fairlead/internal/reasoncode"
@@ -36,7 +37,8 @@ func (c *coordinator) newMachine(ctx context.Context, members []rollout.Member) 
 	assignment, err := registry.AssignWaves(c.Spec, registry.MembersOf(c.Spec, all))
 	planner := wavePlanner{spec: c.Spec, assignment: assignment, isUndo: c.IsUndo(),
 		runsNewRevision: c.preflight.revisions.runsNewRevision}
-	if planner.isUndo { // Rolling back an undo would reinstall the version that it removes.
+	onlyVerifies := c.HasVerification() && !c.HasStep(func(string, plan.Step) bool { return true })
+	if planner.isUndo || onlyVerifies { // Rolling back an undo would reinstall the version that it removes.
 		c.detail.AutoRollback = false
 	}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
